@@ -3,7 +3,7 @@
 // than those of its account. After a restart it continues from its journal.
 //
 //   - poll.go: polls, accepts leases, and offers free slots
-//   - slots.go: which attempts may be in the batch system, and which are kept ready
+//   - slots.go: how free slots reach the polls
 //   - offer.go: what a poll offers; disk.go, workfolder.go: whether there is room, and the file server answers
 //   - queues.go: what a poll reports about the batch queues
 //   - batchsystem.go: the supported batch systems
@@ -95,8 +95,6 @@ type Agent struct {
 	suspects atomic.Pointer[[]siteapi.Suspect]
 
 	answering sync.Map // by the ids of questions
-
-	slotMu sync.Mutex // held while slots are granted
 
 	mu       sync.Mutex
 	attempts map[siteapi.AttemptRef]*attempt.Attempt
@@ -217,6 +215,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 	rt.Batch, rt.Submitted, a.policy.batchProblem = a.batch, a.policy.refusals.submitted, a.batch.Problem
+	rt.Slots = a.newSlots()
 	rt.RestartProblem = a.cfg.RestartProblem
 	rt.Environments.Batch = a.batch
 	a.openSuspects()
@@ -225,7 +224,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 
 // newRuntime returns the part of the attempts' runtime that need not be opened.
 func (a *Agent) newRuntime() *attempt.Runtime {
-	rt := &attempt.Runtime{Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep, SlotFreed: a.updateSlots}
+	rt := &attempt.Runtime{Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep}
 	rt.Services = job.Services{
 		Downtime: a.downtime.get, Site: a.cfg.Site, ClusterID: a.cfg.Cluster,
 		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
@@ -327,11 +326,9 @@ func (a *Agent) resumeAttempts(ctx context.Context) error {
 		all = append(all, unclaimed...)
 	}
 
-	a.slotMu.Lock() // no slot is granted until all that are in use are known
-	for _, at := range all {
+	for _, at := range all { // only now, so that no slot is granted until all that are in use are known
 		a.startAttempt(ctx, at)
 	}
-	a.slotMu.Unlock()
 
 	a.oldLeases = slices.DeleteFunc(all, func(at *attempt.Attempt) bool { return !at.Unconfirmed() })
 	return nil
@@ -339,9 +336,6 @@ func (a *Agent) resumeAttempts(ctx context.Context) error {
 
 // startAttempt runs an attempt in the background until the coordinators forget it.
 func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
-	if at.Unconfirmed() {
-		at.QueueForSlot()
-	}
 	a.mu.Lock()
 	a.attempts[at.Ref()] = at
 	a.mu.Unlock()
@@ -351,7 +345,6 @@ func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
 			return
 		}
 		a.removeAttempt(at)
-		a.updateSlots() // an attempt that was recalled before its submit has kept its slot until now
 		if err != nil { // the journal cannot be written to any more
 			a.stop(fmt.Errorf("the agent is stopping, so that no result is lost: %w", err))
 		}

@@ -43,6 +43,7 @@ func TestPartitionRules(t *testing.T) {
 		rt:     &attempt.Runtime{Services: job.Services{WorkFolder: dir, Cache: new(staging.Cache), Environments: new(environment.Store)}},
 		policy: openPolicy(path, dir, func(batch.Placement) error { return nil }, logger),
 	}
+	a.rt.Slots = a.newSlots()
 	a.policy.capabilities, a.policy.batchProblem = a.capabilities, tracker.Problem
 
 	want := siteapi.Capacity{Slots: 256, Cores: 256, GPUs: 8, MemoryBytes: 4 << 40}

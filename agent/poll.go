@@ -22,12 +22,6 @@ const (
 	offerDelay = 5 * time.Millisecond
 	// reofferDelay is how long a poll is kept when a little more becomes free than it offers.
 	reofferDelay = time.Second
-	// attemptsPerSlot limits the attempts at this site, for each slot. Attempts count that wait for slow inputs, and
-	// those whose results are not uploaded yet. So a site without a network connection does not fill its disk.
-	attemptsPerSlot = 4
-	// maxServerWaits is how many attempts that wait for the server of an input do not count towards attemptsPerSlot.
-	// Without a limit, a site would take all jobs of a long queue, and send their requests to an overloaded server.
-	maxServerWaits = 100
 )
 
 // lastPollTimeout limits the last poll of an agent that stops.
@@ -140,7 +134,7 @@ func (a *Agent) setHeldPoll(h *heldPoll) {
 // reofferSlots replaces the held poll after slots, cores, GPUs or memory became free. It does so at once when the poll
 // offers much less than is free now, and otherwise after reofferDelay, because each poll costs the coordinators work.
 func (a *Agent) reofferSlots() {
-	free := a.freeCapacity()
+	free := a.rt.Slots.Free()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.heldPoll == nil || free.Slots == 0 {
@@ -183,7 +177,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 	r := &siteapi.PollRequest{
 		Protocol: siteapi.Protocol, Boot: a.boot, Version: a.cfg.Version, BatchSystem: a.cfg.Batch.System,
 		WorkFolderID: a.rt.WorkFolderID, Capabilities: capabilities(batch.Placement{}),
-		Free: a.freeCapacity(), Total: a.totalCapacity(), Accepts: ready.accepts, URLs: ready.urls, Drain: ready.drain,
+		Free: a.rt.Slots.Free(), Total: a.totalCapacity(), Accepts: ready.accepts, URLs: ready.urls, Drain: ready.drain,
 		Problem: ready.problem, Tags: ready.tags, Software: ready.software, Wait: int(siteapi.MaxPollWait / time.Second),
 		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{}, Unprotected: ready.exposure.String(),
 		Energy: ready.energy, Tests: ready.tests, Suspects: ready.suspects, Start: a.start, Number: a.polls.Add(1),

@@ -42,7 +42,7 @@ func TestFreeCapacityOfIdleSite(t *testing.T) {
 		cfg:   Config{Batch: Batch{Slots: 2, Cores: 2, GPUs: 3, MemoryBytes: 1}},
 		batch: batch.NewTracker(batch.TrackerConfig{}),
 	}
-	if got, want := a.freeCapacity(), (siteapi.Capacity{Slots: 2, Cores: 2, GPUs: 3, MemoryBytes: 1}); got != want {
+	if got, want := a.newSlots().Free(), (siteapi.Capacity{Slots: 2, Cores: 2, GPUs: 3, MemoryBytes: 1}); got != want {
 		t.Errorf("an idle site offers %+v, want %+v", got, want)
 	}
 }

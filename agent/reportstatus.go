@@ -84,7 +84,7 @@ func (w *statusWriter) collect(running bool) status.Status {
 	s := status.Status{
 		Site: a.cfg.Site, Running: running, Host: host, PID: os.Getpid(), Version: a.cfg.Version, Started: w.started.UTC(),
 		Updated: time.Now().UTC(), BatchSystem: a.cfg.Batch.System, Slots: a.totalCapacity().Slots,
-		FreeSlots: a.unusedCapacity().Slots, Drained: drained, Problem: ready.problem, Jobs: w.jobs(),
+		FreeSlots: a.rt.Slots.Unused().Slots, Drained: drained, Problem: ready.problem, Jobs: w.jobs(),
 		Unprotected: ready.exposure.String(), SuspectedNodes: ready.suspects, Queues: a.queues.describe(),
 	}
 	s.StayingResults, s.LostResults, s.StayingBytes = a.rt.Stays.Usage()

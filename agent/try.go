@@ -90,7 +90,7 @@ func Try(ctx context.Context, try TryJob) (_ *attempt.Tried, err error) {
 // tracker runs until it is closed, because it must still end the code after ctx.
 func (a *Agent) openAlone(ctx context.Context, state, work string, opened *closers) (err error) {
 	a.rt = a.newRuntime()
-	a.rt.WorkFolder, a.rt.SlotFreed = work, func() {}
+	a.rt.WorkFolder = work
 	a.cfg.Batch.Pack = false // a runner would outlive the folder
 	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
 		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, KeepsAll: true, Logger: a.logger,

@@ -83,21 +83,18 @@ type Attempt struct {
 	endStep  context.CancelCauseFunc // ends the current step
 	job      *batch.Job              // nil: it is not followed
 	watching bool
-	slot     slot
-	slotWait slotWait
 	inputs   *inputs.Stager
 	chosen   atomic.Pointer[workspace.Workspace]
 	uploader *upload.Uploader
-	isStuck  bool // see noteStuck
 
-	isRecalled bool   // this process has received a recall; guarded by mu
-	moveReason string // of that recall, if it is a move; guarded by mu
-	queue      queueFacts
+	isRecalled   bool   // this process has received a recall; guarded by mu
+	moveReason   string // of that recall, if it is a move; guarded by mu
+	returnReason string // of a recall that the site has begun itself; guarded by mu
+	queue        queueFacts
 
 	search lastSearch
 
-	waits          waits
-	awaitedServers atomic.Int32 // see WaitsForServer
+	waits waits
 
 	// Used by the goroutine of Run only.
 	recovered       bool         // an earlier process may have done more than is in the journal
@@ -142,13 +139,14 @@ func Accept(rt *Runtime, lease siteapi.Lease) (*Attempt, error) {
 	// If a power cut destroys the entry, nothing is lost: the coordinators send the lease again.
 	a.recovered = lease.Adopt
 	if err := a.save(stage, rt.Journal.PutUnsynced, nil); err != nil {
+		a.Slot.Remove()
 		return nil, err
 	}
 
 	return a, nil
 }
 
-// FromEntry returns the attempt of a journal entry.
+// FromEntry returns the attempt of a journal entry, and adds it to the site's slots.
 func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	a := &Attempt{
 		Job: &job.Job{Services: &rt.Services, Notes: new(job.Notes)}, rt: rt, entry: entry, recovered: true,
@@ -171,7 +169,6 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 
 	a.Notes.Restore(a.data.Facts.CodedNotes())
 	a.Notes.Limit(entry.Stage == journal.Leased)
-	a.Slot = ownSlot{a}
 	a.inputs = &inputs.Stager{Job: a.Job}
 	a.uploader = &upload.Uploader{Job: a.Job, Node: a.uploadNode, SaveNode: a.setUploadNode}
 	if entry.Stage != journal.Leased {
@@ -185,6 +182,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 		a.chooseByRecord(&a.data)
 	}
 	a.queue = queueFactsOf(&a.data)
+	a.Slot = rt.Slots.Add(a.Ref(), slotNeeds(&a.Lease, &a.data), slotPhase(entry.Stage, &a.data))
 	if !isUnconfirmed(entry.Stage) {
 		close(a.confirmed)
 	}
@@ -223,19 +221,6 @@ func (a *Attempt) Forgotten() bool { return a.currentOrder() == orderForget }
 // is missing.
 func isReported(stage journal.Stage) bool {
 	return stage == journal.Committed || stage == journal.Closed || stage == unclaimed
-}
-
-// SlotUse reports whether the attempt occupies a slot, and whether it is done, so that only its removal is left.
-func (a *Attempt) SlotUse() (occupies, done bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	switch a.entry.Stage {
-	case journal.Committed, journal.Closed, unclaimed:
-		return false, true
-	case journal.Ended, journal.Uploading, journal.Sealed, journal.Committing, journal.Failed:
-		return false, false
-	}
-	return a.data.Facts.Ended.IsZero() && a.slotState() != slotReleased && !a.isStuck, false
 }
 
 // Cancel makes the attempt stop its job, because the user ended it.
@@ -307,6 +292,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 		case errors.Is(err, wal.ErrBroken):
 			return err
 		case errors.Is(err, errForgotten):
+			a.Slot.Remove()
 			return nil
 		}
 

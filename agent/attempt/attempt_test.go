@@ -23,6 +23,7 @@ import (
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
+	"consort/agent/slots"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -41,7 +42,7 @@ func newAttempt(t *testing.T) *Attempt {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rt := &Runtime{Services: job.Services{WorkFolder: t.TempDir(), Site: "meudon", Definitions: new(job.Definitions), Logger: slog.New(slog.DiscardHandler)}}
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Site: "meudon", Definitions: new(job.Definitions), Logger: slog.New(slog.DiscardHandler)}}
 	a, err := FromEntry(rt, journal.Entry{Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: data})
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +61,7 @@ func write(t *testing.T, path, text string) {
 }
 
 func TestFromEntryRefusesOtherEntries(t *testing.T) {
-	rt := &Runtime{Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
 	for name, e := range map[string]journal.Entry{
 		"no lease":      {Job: jobID, Epoch: 1, Stage: journal.Leased},
 		"another job":   {Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"x","epoch":1}`)},
@@ -319,7 +320,7 @@ func FuzzRecover(f *testing.F) {
 	f.Add([]byte(`{"job":"`+jobID+`","epoch":1}`), []byte(`{"facts":{}}`))
 	f.Add([]byte(`{"job":"../../x","epoch":1}`), []byte(`{}`))
 	f.Fuzz(func(t *testing.T, lease, data []byte) {
-		rt := &Runtime{Services: job.Services{WorkFolder: "/nonexistent", Logger: slog.New(slog.DiscardHandler)}}
+		rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: "/nonexistent", Logger: slog.New(slog.DiscardHandler)}}
 		a, err := FromEntry(rt, journal.Entry{Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: lease, Data: data})
 		if err != nil {
 			return
@@ -328,7 +329,7 @@ func FuzzRecover(f *testing.F) {
 			t.Errorf("the attempt's directory is %s", a.Dir)
 		}
 		_ = a.Info()
-		_, _ = a.SlotUse()
+		_ = rt.Slots.Free()
 	})
 }
 
@@ -370,7 +371,7 @@ func TestDefinitionLimits(t *testing.T) {
 // TestStuckJobHasNoSlot: a job that the batch system would never start leaves its room to others.
 func TestStuckJobHasNoSlot(t *testing.T) {
 	a, offers := newAttempt(t), 0
-	a.rt.SlotFreed = func() { offers++ }
+	a.rt.Slots.Updated = func() { offers++ }
 	reports := a.startReports(t.Context())
 	reports.sending = true // so nothing is sent
 	defer reports.stop()
@@ -383,14 +384,50 @@ func TestStuckJobHasNoSlot(t *testing.T) {
 		{journal.Submitted, batch.Queued, false}, {journal.Running, batch.Running, true},
 	} {
 		a.entry.Stage = c.stage
+		a.Slot.Advance(slotPhase(c.stage, &a.data))
+		offers = 0
 		if err := a.reportStatus(batch.Status{State: c.state}, reports); err != nil {
 			t.Fatal(err)
 		}
-		if got, _ := a.SlotUse(); got != c.occupies || offers != min(i, 1) {
-			t.Errorf("step %d: it occupies a slot: %v, after %d offers; want %v, %d", i, got, offers, c.occupies, min(i, 1))
+		want := 0
+		if i == 1 {
+			want = 1
+		}
+		if got := a.Slot.State().IsHeld; got != c.occupies || offers != want {
+			t.Errorf("step %d: it occupies a slot: %v, after %d offers; want %v, %d", i, got, offers, c.occupies, want)
 		}
 		if reason := reports.lastGiven.Facts.Reason; strings.Contains(reason, "another site") != (c.state == batch.Stuck) {
 			t.Errorf("step %d: the reason is %q; want another site named only while it is stuck", i, reason)
+		}
+	}
+}
+
+func fourSlots() *slots.Table {
+	return &slots.Table{
+		Total:     func() siteapi.Capacity { return siteapi.Capacity{Slots: 4, Cores: 4} },
+		ShortJobs: func() slots.ShortJobs { return nil },
+		Updated:   func() {},
+	}
+}
+
+// TestShrunkSlotAfterRestart: the journal keeps that the estimated resources of a job script do not count.
+func TestShrunkSlotAfterRestart(t *testing.T) {
+	for isShrunk, want := range map[bool]int{false: 0, true: 3} {
+		a := newAttempt(t)
+		a.entry.Lease = []byte(`{"job":"` + jobID + `","epoch":1,"resources":{"cores":4}}`)
+		if isShrunk {
+			a.Slot.Shrink()
+		}
+		if err := a.save(journal.Submitted, func(journal.Entry) error { return nil }, nil); err != nil {
+			t.Fatal(err)
+		}
+
+		a.rt.Slots = fourSlots()
+		if _, err := FromEntry(a.rt, a.entry); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.rt.Slots.Free().Cores; got != want {
+			t.Errorf("shrunk %v: %d cores are free after a restart, want %d", isShrunk, got, want)
 		}
 	}
 }

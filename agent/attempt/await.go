@@ -126,7 +126,9 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 		}
 		facts = a.facts()
 	}
-	a.noteStuck(s.State)
+	if s.State == batch.Stuck {
+		a.Slot.NoteStuck()
+	}
 
 	switch {
 	case s.State == batch.Suspended:
@@ -157,9 +159,7 @@ func (a *Attempt) saveEnd(end batch.Record) error {
 	}
 	a.deleteSecrets()
 	a.auditEnd(end)
-	err := a.save(journal.Ended, a.rt.Journal.PutUnsynced, a.ending(end))
-	a.rt.SlotFreed()
-	return err
+	return a.save(journal.Ended, a.rt.Journal.PutUnsynced, a.ending(end))
 }
 
 // ending returns the change that stores how the job ended, and the versions of the software that it used. It reads

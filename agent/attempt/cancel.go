@@ -44,7 +44,6 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 		return err
 	}
 
-	a.rt.SlotFreed()
 	a.deleteSecrets()
 	if a.needsNoReport() {
 		return a.forget(ctx)

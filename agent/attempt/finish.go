@@ -85,7 +85,6 @@ func (a *Attempt) finishAnswered(answer siteapi.Answer, stage journal.Stage) err
 
 // reportFailure reports that the attempt failed. Before that, it sends the logs and the outputs that exist.
 func (a *Attempt) reportFailure(ctx context.Context) error {
-	a.rt.SlotFreed()
 	a.deleteSecrets()
 
 	var message siteapi.FailRequest

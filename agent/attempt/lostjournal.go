@@ -254,7 +254,11 @@ func AcceptCancelled(rt *Runtime, ref siteapi.AttemptRef) (*Attempt, error) {
 		return nil, err
 	}
 	a.order = orderCancel
-	return a, a.save(journal.Cancelling, rt.Journal.Put, nil)
+	if err := a.save(journal.Cancelling, rt.Journal.Put, nil); err != nil {
+		a.Slot.Remove()
+		return nil, err
+	}
+	return a, nil
 }
 
 // maxUnclaimed is how many attempts FindUnclaimed returns, because a code can create any number of folders.

@@ -145,7 +145,7 @@ func TestReadEntry(t *testing.T) {
 }
 
 func TestFindUnclaimed(t *testing.T) {
-	rt := &Runtime{Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
 	known, other := siteapi.AttemptRef{Job: jobID, Epoch: 1}, siteapi.AttemptRef{Job: jobID, Epoch: 2}
 	for _, name := range []string{jobdir.Name(known), jobdir.Name(other), "notes", jobID, jobID + "-0", jobID + "-02", jobID + "-x"} {
 		if err := os.Mkdir(filepath.Join(rt.WorkFolder, name), 0o700); err != nil {

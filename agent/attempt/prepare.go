@@ -41,7 +41,7 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 	if err := a.awaitEarlierJobs(ctx); err != nil {
 		return err
 	}
-	if err := a.awaitTurnWhenReady(ctx); err != nil {
+	if err := a.awaitSlot(ctx); err != nil {
 		return err
 	}
 	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
@@ -96,7 +96,7 @@ func (a *Attempt) prepare(ctx context.Context) (_ func(*entryData), err error) {
 		return nil, err
 	}
 	if bundle.Definition.IsLeftToSlurm() {
-		a.shrinkSlot()
+		a.Slot.Shrink()
 	} else {
 		a.rt.order.remove(a)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
+	"consort/agent/slots"
 )
 
 // queueFacts is what the reports about batch queues need in addition to the journal. Its times are by the agent's
@@ -52,19 +53,15 @@ func (f *queueFacts) update(d *entryData) {
 	}
 }
 
+// readySince returns since when the attempt needs nothing more but a slot and its turn in the batch queue, or zero.
+func (f *queueFacts) readySince(slot slots.State) time.Time { return firstTime(f.ready, slot.Ready) }
+
 // notePlacement stores where the job will wait, and whether it can run only at this site.
 func (a *Attempt) notePlacement(where batch.Placement, isBound bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.queue.placement = where
 	a.queue.isBound = isBound
-}
-
-// noteReady begins the wait of an attempt that needs nothing more but a slot and its turn in the batch queue.
-func (a *Attempt) noteReady() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.queue.ready = firstTime(a.queue.ready, time.Now())
 }
 
 // notePackageWait stores since when the attempt waits for its packages.
@@ -92,12 +89,13 @@ func (a *Attempt) InQueue() (job outlook.Job, where batch.Placement, ok bool) {
 		Demand: a.Lease.Resources.Demand(), RunLimit: a.Lease.RunLimitSeconds,
 	}
 	if a.queue.started.IsZero() {
+		slot := a.Slot.State()
 		if a.expectsStart() {
-			job.Ready = a.queue.ready
+			job.Ready = a.queue.readySince(slot)
 			job.PackagesAwaited, job.IsInstalling = a.queue.packagesAwaited, a.queue.isInstalling
 		}
-		job.NeedsSlot = !job.Ready.IsZero() && a.slotState() == slotAwaited
-		return job, a.queue.placement, a.expectsStart() && !a.WaitsForServer()
+		job.NeedsSlot = !job.Ready.IsZero() && slot.IsAwaited
+		return job, a.queue.placement, a.expectsStart() && !slot.WaitsForServer
 	}
 
 	job.Ready = firstTime(a.queue.ready, a.queue.started)
@@ -120,5 +118,5 @@ func (a *Attempt) waitsSince() time.Time {
 	if !a.expectsStart() {
 		return time.Time{}
 	}
-	return firstTime(a.queue.ready, a.queue.packagesAwaited)
+	return firstTime(a.queue.readySince(a.Slot.State()), a.queue.packagesAwaited)
 }

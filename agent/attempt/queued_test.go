@@ -24,7 +24,7 @@ func TestMoveAfterRestart(t *testing.T) {
 			time.Sleep(90 * time.Second)
 
 			entry := journal.Entry{Stage: journal.Submitting, Lease: []byte("{}"), Data: data}
-			a, err := FromEntry(&Runtime{Services: job.Services{Logger: slog.New(slog.DiscardHandler)}}, entry)
+			a, err := FromEntry(&Runtime{Slots: fourSlots(), Services: job.Services{Logger: slog.New(slog.DiscardHandler)}}, entry)
 			if err != nil {
 				t.Fatal(err)
 			}

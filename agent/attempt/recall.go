@@ -69,10 +69,11 @@ func (a *Attempt) describeWait() string {
 		waited = fmt.Sprintf("the job waited %.0f min", wait.Minutes())
 	}
 
-	if a.queue.ready.IsZero() {
+	slot := a.Slot.State()
+	if a.queue.readySince(slot).IsZero() {
 		return waited + " for the installation of its packages"
 	}
-	if a.job == nil || a.slotState() == slotAwaited {
+	if a.job == nil || slot.IsAwaited {
 		return waited + " for a free slot"
 	}
 	if reason := a.job.WaitReason(); reason != "" {
@@ -178,7 +179,10 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return err
 	}
 	failpoint.Here("agent-recall-before-return")
-	request := siteapi.ReturnRequest{Reason: a.recallReason()}
+	a.mu.Lock()
+	reason := cmp.Or(a.returnReason, "the coordinators asked the site to give the job back before its code started")
+	a.mu.Unlock()
+	request := siteapi.ReturnRequest{Reason: reason}
 	if a.data.MoveReason != "" {
 		request = siteapi.ReturnRequest{Reason: a.data.MoveReason, Moved: true}
 	}

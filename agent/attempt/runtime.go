@@ -9,6 +9,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/agent/kept"
+	"consort/agent/slots"
 	"consort/agent/suspect"
 	"consort/shared/siteapi"
 )
@@ -24,6 +25,7 @@ type Runtime struct {
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
 
 	Journal   *journal.Journal
+	Slots     *slots.Table
 	Audit     *audit.Log
 	Kept      *kept.Folders // nil at a shared site
 	Fragments *FragmentChain
@@ -31,8 +33,6 @@ type Runtime struct {
 
 	// Submitted gets the answer to each submit: nil, or the error. It may be nil.
 	Submitted func(lease *siteapi.Lease, where batch.Placement, err error)
-	// SlotFreed reports that the attempt needs no slot any more, or another change of its Slot.
-	SlotFreed func()
 
 	running atomic.Int64 // attempts in Run
 	order   submitOrder

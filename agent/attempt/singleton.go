@@ -81,8 +81,7 @@ func (a *Attempt) awaitEarlierJobs(ctx context.Context) error {
 		return nil
 	}
 
-	a.releaseSlot()
-	a.rt.SlotFreed()
+	a.Slot.Release()
 	a.slow = slowState{} // the preparation may have reported another reason
 	defer a.reportIfSlow(ctx, "staging", awaitingEarlier)()
 	for changed := a.rt.order.nextChange(a); changed != nil; changed = a.rt.order.nextChange(a) {

@@ -87,6 +87,9 @@ func (a *Attempt) save(stage journal.Stage, write func(journal.Entry) error, cha
 	if change != nil {
 		change(&rec)
 	}
+	slot := a.Slot.State()
+	rec.IsEstimated = rec.IsEstimated || slot.IsShrunk
+	a.queue.ready = a.queue.readySince(slot)
 	a.queue.update(&rec)
 	rec.Facts.SetNotes(a.Notes.All())
 
@@ -105,6 +108,10 @@ func (a *Attempt) save(stage journal.Stage, write func(journal.Entry) error, cha
 	a.mu.Lock()
 	a.entry, a.data = entry, rec
 	a.mu.Unlock()
+	if rec.IsEstimated { // findLostAttempt learns that from the folder
+		a.Slot.Shrink()
+	}
+	a.Slot.Advance(slotPhase(stage, &rec))
 
 	a.Notes.Limit(stage == journal.Leased)
 	if stage != before {

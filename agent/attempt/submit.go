@@ -40,7 +40,6 @@ func (a *Attempt) submit(ctx context.Context) error {
 	if a.rt.IsLocal { // the first copy has the id already
 		return err
 	}
-	a.rt.SlotFreed() // a packed job has started, and may need a successor
 
 	// The copy now has the batch system's id, which is needed to query the accounting.
 	return errors.Join(err, a.copyEntry())
@@ -146,7 +145,7 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 		if isStarted {
 			return a.findJob(ctx)
 		}
-		a.QueueForSlot() // the journal does not say whether it had one
+		a.Slot.Requeue() // the journal does not say whether it had one
 	}
 	a.renewBatchJob() // the policy may have changed, and with it what to request
 	a.recovered, a.unanswered = false, false

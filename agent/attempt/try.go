@@ -12,6 +12,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
+	"consort/agent/slots"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -69,9 +70,8 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer, o
 // withoutJournal returns an attempt that has the work folder of rt for itself.
 func withoutJournal(rt *Runtime, lease siteapi.Lease) *Attempt {
 	dir := jobdir.Dir(filepath.Join(rt.WorkFolder, "job"))
-	j := &job.Job{Services: &rt.Services, Lease: lease, Dir: dir, Notes: new(job.Notes), Logger: rt.Logger}
+	j := &job.Job{Services: &rt.Services, Lease: lease, Dir: dir, Notes: new(job.Notes), Logger: rt.Logger, Slot: slots.Unlimited()}
 	a := &Attempt{Job: j, rt: rt, inputs: &inputs.Stager{Job: j}, wake: make(chan struct{}, 1)}
-	a.Slot = ownSlot{a}
 	return a
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"consort/shared/lazyregexp"
+	"consort/shared/siteapi"
 )
 
 // A successor is a job that the site keeps ready, although the site's limits have no room for it yet. It inherits the
@@ -32,7 +33,7 @@ type ShortJob struct {
 }
 
 // ShortJobs returns the running jobs that can be predecessors.
-func (t *Tracker) ShortJobs() map[*Job]ShortJob {
+func (t *Tracker) ShortJobs() map[siteapi.AttemptRef]ShortJob {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -43,7 +44,7 @@ func (t *Tracker) ShortJobs() map[*Job]ShortJob {
 		}
 	}
 
-	short := map[*Job]ShortJob{}
+	short := map[siteapi.AttemptRef]ShortJob{}
 	for p, jobs := range running {
 		if p.hasLongJobs(jobs) {
 			continue
@@ -51,7 +52,7 @@ func (t *Tracker) ShortJobs() map[*Job]ShortJob {
 		waiting := t.openTickets(p, 0)
 		for _, j := range jobs {
 			if time.Since(j.startedSeen) < shortAttempt && p.takesTickets(p.runners[j.runner.ID]) {
-				short[j] = ShortJob{NeedsSuccessor: waiting <= 0}
+				short[siteapi.AttemptRef{Job: j.spec.Job, Epoch: j.spec.Epoch}] = ShortJob{NeedsSuccessor: waiting <= 0}
 				waiting--
 			}
 		}
@@ -94,8 +95,8 @@ func (t *Tracker) noteRunTime(j *Job) {
 
 // SetPredecessor makes the job a successor until hasSlot is closed. It must be called before Submit, by the same
 // goroutine. A successor that cannot be packed waits in Submit for its slot.
-func (j *Job) SetPredecessor(predecessor *Job, hasSlot <-chan struct{}) {
-	j.predecessor = predecessor.spec.key()
+func (j *Job) SetPredecessor(predecessor siteapi.AttemptRef, hasSlot <-chan struct{}) {
+	j.predecessor = Spec{Job: predecessor.Job, Epoch: predecessor.Epoch}.key()
 	j.hasSlot = hasSlot
 }
 

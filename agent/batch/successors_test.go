@@ -4,7 +4,12 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"consort/shared/siteapi"
 )
+
+// first is the attempt of runningInPack.
+var first = siteapi.AttemptRef{Job: "first", Epoch: 1}
 
 // runningInPack returns a job that has just started in a new runner.
 func runningInPack(tracker *Tracker) (*Job, *pack) {
@@ -36,7 +41,7 @@ func TestWhichJobsNeedSuccessors(t *testing.T) {
 		tracker := packTracker(t.TempDir(), Partition{})
 		j, p := runningInPack(tracker)
 		c.change(j, p)
-		if got := tracker.ShortJobs()[j].NeedsSuccessor; got != c.want {
+		if got := tracker.ShortJobs()[first].NeedsSuccessor; got != c.want {
 			t.Errorf("%s: needs a successor: %v, want %v", name, got, c.want)
 		}
 	}
@@ -46,7 +51,7 @@ func TestWhichJobsNeedSuccessors(t *testing.T) {
 func TestReservedTicket(t *testing.T) {
 	work := t.TempDir()
 	tracker := packTracker(work, Partition{})
-	first, p := runningInPack(tracker)
+	_, p := runningInPack(tracker)
 	next := tracker.Follow(Spec{Name: "next", Job: "next", Dir: filepath.Join(work, "meta")}, Ref{}, func() {})
 	next.SetPredecessor(first, make(chan struct{}))
 	k := tracker.newTicket(t.Context(), next, p.plan)

@@ -28,7 +28,6 @@ func TestDownloadIsTriedForAnHour(t *testing.T) {
 		most time.Duration
 	}{{io.ErrUnexpectedEOF, time.Hour}, {staging.ErrMismatch, 3 * time.Second}, {staging.ErrNoFile, 0}} {
 		s := &Stager{Job: jobtest.New(t)}
-		slot := s.Slot.(*jobtest.Slot)
 		synctest.Test(t, func(t *testing.T) {
 			var reasons []error
 			ctx := retry.WithObservers(t.Context(), func() retry.Observer {
@@ -36,14 +35,14 @@ func TestDownloadIsTriedForAnHour(t *testing.T) {
 			})
 			begun, waited := time.Now(), false
 			err := s.retryDownload(ctx, "image", func() (int64, error) {
-				waited = slot.WaitsForServer
+				waited = s.Slot.State().WaitsForServer
 				return 5 * minProgress, c.err // always cut at the same place
 			})
 			if took := time.Since(begun); !errors.Is(err, c.err) || took > c.most || took < c.most/2 {
 				t.Errorf("%v: got %v after %v, want it after up to %v", c.err, err, took, c.most)
 			}
-			if waited != (c.most > 0) || slot.WaitsForServer {
-				t.Errorf("%v: counted as waiting: %v at the last try, %v afterwards", c.err, waited, slot.WaitsForServer)
+			if waited != (c.most > 0) || s.Slot.State().WaitsForServer {
+				t.Errorf("%v: counted as waiting: %v at the last try, %v afterwards", c.err, waited, s.Slot.State().WaitsForServer)
 			}
 			const want = retry.Expected("waits for input image, and tries again until 01:00 UTC: unexpected EOF")
 			if c.most == time.Hour && (reasons[0] != want || reasons[len(reasons)-1] != nil) {

@@ -3,7 +3,6 @@
 package job
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 
 	"consort/agent/attempt/jobdir"
 	"consort/agent/inplace"
+	"consort/agent/slots"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -24,7 +24,7 @@ type Job struct {
 	Dir    jobdir.Dir
 	Notes  *Notes
 	Logger *slog.Logger
-	Slot   Slot
+	Slot   *slots.Slot
 	// Installer is nil for a trial job, which has no agent that would look after an installation.
 	Installer *InstallHooks
 }
@@ -35,18 +35,6 @@ type InstallHooks struct {
 	Working     func(bool)            // this and the others are as in environment.Request
 	Started     func(batchID string)
 	IsAbandoned func() bool
-}
-
-// Slot is the attempt's share of the site's capacity.
-type Slot interface {
-	// Shrink stops counting the job's resources, because they are only an estimate.
-	Shrink()
-	// Release lets other attempts use the slot. The attempt waits for another one before its submit.
-	Release()
-	// Share calls fetch. If that takes long, it releases the slot, and waits for another one afterwards.
-	Share(ctx context.Context, fetch func() error) error
-	// WaitForServer says that the download of an input is being tried again, until end is called.
-	WaitForServer() (end func())
 }
 
 // Ref returns job and epoch.

@@ -3,7 +3,6 @@
 package jobtest
 
 import (
-	"context"
 	"log/slog"
 	"os"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
+	"consort/agent/slots"
 	"consort/agent/staging"
 	"consort/shared/siteapi"
 )
@@ -34,7 +34,7 @@ func New(t *testing.T) *job.Job {
 		Capabilities: func(batch.Placement) siteapi.Capabilities { return siteapi.Capabilities{} },
 		DiskNeed:     func() job.DiskNeed { return job.DiskNeed{} },
 	}
-	j := &job.Job{Services: site, Notes: new(job.Notes), Logger: logger, Slot: new(Slot)}
+	j := &job.Job{Services: site, Notes: new(job.Notes), Logger: logger, Slot: slots.Unlimited()}
 	j.Lease = siteapi.Lease{
 		Job: ID, Epoch: 1, Created: time.Now(), Resources: siteapi.Resources{MemoryBytes: 64 << 20}, RunLimitSeconds: 60,
 	}
@@ -51,19 +51,6 @@ func Write(t *testing.T, path, text string) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// Slot is a job.Slot that never waits.
-type Slot struct{ WaitsForServer bool }
-
-func (*Slot) Shrink()  {}
-func (*Slot) Release() {}
-
-func (*Slot) Share(_ context.Context, fetch func() error) error { return fetch() }
-
-func (s *Slot) WaitForServer() (end func()) {
-	s.WaitsForServer = true
-	return func() { s.WaitsForServer = false }
 }
 
 // MarkStarted writes the file with which the wrapper shows the start of the code.
