@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"consort/agent/attempt"
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/steps"
 	"consort/agent/batch"
 	"consort/agent/environment"
 	"consort/agent/policy"
@@ -229,9 +229,9 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Definition: ruleName(d), Key: p.signer(d, lease), Version: d.Version, Digest: lease.Definition.Digest, Owner: lease.Owner,
 		Draft: ids.IsDraft(lease.Definition.Version),
 		Cores: size.Cores, MemoryBytes: size.MemoryBytes,
-		Duration: attempt.LeastWallTime(d, lease), URLs: urls,
+		Duration: steps.LeastWallTime(d, lease), URLs: urls,
 		Fits: func(rule *policy.Rule) bool {
-			return attempt.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
+			return steps.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
 		},
 		Blocked: func(rule *policy.Rule) bool { return p.problem(rule.Subject(), PlacementOf(rule)) != "" },
 	})

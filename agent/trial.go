@@ -15,8 +15,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"consort/agent/attempt"
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/shared/definition"
@@ -137,10 +137,10 @@ func (a *Agent) queryCapabilities(ctx context.Context, where batch.Placement) (s
 	return a.capabilities(where), nil
 }
 
-// Run runs a trial job, and returns its standard output. See attempt.RunTrial for its errors.
+// Run runs a trial job, and returns its standard output. See trial.Run for its errors.
 func (b *BatchCheck) Run(ctx context.Context, t Trial) (output string, err error) {
-	err = b.withTrial(ctx, t, func(rt *attempt.Runtime, lease siteapi.Lease) error {
-		output, err = attempt.RunTrial(ctx, rt, lease)
+	err = b.withTrial(ctx, t, func(rt *job.Services, lease siteapi.Lease) error {
+		output, err = trial.Run(ctx, rt, lease)
 		return err
 	})
 	return output, err
@@ -148,12 +148,12 @@ func (b *BatchCheck) Run(ctx context.Context, t Trial) (output string, err error
 
 // offer submits a trial job, and cancels it if the batch system accepts it.
 func (b *BatchCheck) offer(ctx context.Context, t Trial) error {
-	return b.withTrial(ctx, t, func(rt *attempt.Runtime, lease siteapi.Lease) error {
-		return attempt.OfferTrial(ctx, rt, lease)
+	return b.withTrial(ctx, t, func(rt *job.Services, lease siteapi.Lease) error {
+		return trial.Offer(ctx, rt, lease)
 	})
 }
 
-func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*attempt.Runtime, siteapi.Lease) error) error {
+func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*job.Services, siteapi.Lease) error) error {
 	return b.with(ctx, func(a *Agent) error {
 		has, err := a.queryCapabilities(ctx, t.Placement)
 		if err != nil {
@@ -175,7 +175,7 @@ func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*attempt.R
 			return permission, err
 		}
 		lease.Owner = trialName
-		return use(a.rt, *lease)
+		return use(&a.rt.Services, *lease)
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"consort/agent/attempt"
+	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/shared/siteapi"
 )
@@ -45,7 +45,7 @@ func (s *idleSystem) Cancel(context.Context, []batch.Ref) error {
 }
 
 func TestTrialThatNeverStarts(t *testing.T) {
-	for state, want := range map[batch.State]error{"": attempt.ErrNotShared, batch.Queued: attempt.ErrWaiting} {
+	for state, want := range map[batch.State]error{"": trial.ErrNotShared, batch.Queued: trial.ErrWaiting} {
 		system, dir := &idleSystem{state: state}, t.TempDir()
 		batchSystems["idle"] = batchSystem{open: func(*Agent, string, *closers) (batch.System, error) { return system, nil }}
 		t.Cleanup(func() { delete(batchSystems, "idle") })

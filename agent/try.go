@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"consort/agent/attempt"
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/trial"
 	"consort/agent/attempt/workspace"
 	"consort/agent/policy"
 	"consort/agent/staging"
@@ -51,8 +51,8 @@ type TryFile struct {
 }
 
 // Try runs a job as a site with the batch system local does, but without a sandbox: the code is the caller's own. See
-// attempt.Try for the results.
-func Try(ctx context.Context, try TryJob) (_ *attempt.Tried, err error) {
+// trial.Try for the results.
+func Try(ctx context.Context, try TryJob) (_ *trial.Tried, err error) {
 	state := filepath.Join(try.Dir, "state")
 	opened := closers{func() error { return os.RemoveAll(state) }}
 	defer func() { err = errors.Join(err, opened.closeAll()) }()
@@ -83,7 +83,7 @@ func Try(ctx context.Context, try TryJob) (_ *attempt.Tried, err error) {
 	}
 	defer unlock()
 	a.rt.OpenPackage = try.OpenPackage
-	return attempt.Try(ctx, a.rt, *lease, try.Log, unlock)
+	return trial.Try(ctx, &a.rt.Services, *lease, try.Log, unlock)
 }
 
 // openAlone opens what an attempt needs that has no coordinators and no journal: a cache and the batch system. The

@@ -36,14 +36,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/attempt/launch"
+	"consort/agent/attempt/steps"
 	"consort/agent/attempt/upload"
-	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/client"
@@ -83,8 +82,8 @@ type Attempt struct {
 	endStep  context.CancelCauseFunc // ends the current step
 	job      *batch.Job              // nil: it is not followed
 	watching bool
-	inputs   *inputs.Stager
-	chosen   atomic.Pointer[workspace.Workspace]
+	steps    *steps.Steps
+	turn     *launch.Turn
 	uploader *upload.Uploader
 
 	isRecalled   bool   // this process has received a recall; guarded by mu
@@ -140,6 +139,7 @@ func Accept(rt *Runtime, lease siteapi.Lease) (*Attempt, error) {
 	a.recovered = lease.Adopt
 	if err := a.save(stage, rt.Journal.PutUnsynced, nil); err != nil {
 		a.Slot.Remove()
+		a.turn.Leave()
 		return nil, err
 	}
 
@@ -169,7 +169,8 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 
 	a.Notes.Restore(a.data.Facts.CodedNotes())
 	a.Notes.Limit(entry.Stage == journal.Leased)
-	a.inputs = &inputs.Stager{Job: a.Job}
+	a.turn = rt.order.Join(a.Lease.Created)
+	a.steps = steps.New(a.Job, a.turn)
 	a.uploader = &upload.Uploader{Job: a.Job, Node: a.uploadNode, SaveNode: a.setUploadNode}
 	if entry.Stage != journal.Leased {
 		a.uploader.Resume()
@@ -179,7 +180,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.isRecalling() },
 	}
 	if a.data.MayRun {
-		a.chooseByRecord(&a.data)
+		a.steps.Resume(a.data.Prepared, a.data.Plan)
 	}
 	a.queue = queueFactsOf(&a.data)
 	a.Slot = rt.Slots.Add(a.Ref(), slotNeeds(&a.Lease, &a.data), slotPhase(entry.Stage, &a.data))
@@ -266,8 +267,7 @@ func (a *Attempt) wakeUp() {
 func (a *Attempt) Run(ctx context.Context) error {
 	a.rt.running.Add(1)
 	defer a.rt.running.Add(-1)
-	defer func() { a.workspace().Close() }()
-	defer a.inputs.Release()
+	defer a.steps.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
 	defer cancel()
@@ -276,14 +276,13 @@ func (a *Attempt) Run(ctx context.Context) error {
 	a.waits.setOutside(retry.Observe(ctx))
 	defer a.waits.setOutside(nil)
 
-	a.rt.order.add(a)
-	defer a.rt.order.remove(a)
+	defer a.turn.Leave()
 
 	var pause retry.Backoff
 	for {
 		stage := a.stage()
 		if stage != journal.Leased && stage != journal.Submitting {
-			a.rt.order.remove(a)
+			a.turn.Leave()
 		}
 		err := a.step(ctx, stage)
 		switch {
@@ -355,7 +354,7 @@ func (a *Attempt) step(ctx context.Context, stage journal.Stage) error {
 	case journal.Cancelling:
 		return a.stopAndClose(ctx)
 	case journal.Committed, journal.Closed:
-		a.workspace().Close()
+		a.steps.Workspace().Close()
 		return a.awaitForget(ctx)
 	}
 

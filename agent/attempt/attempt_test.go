@@ -14,17 +14,14 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	"consort/agent/attempt/job"
-	"consort/agent/attempt/job/jobtest"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/agent/slots"
-	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
@@ -182,64 +179,6 @@ func TestCreateFolderKeepsStartedFile(t *testing.T) {
 	}
 }
 
-func TestFailureOf(t *testing.T) {
-	d := &definition.Definition{Run: definition.Run{Exit: definition.Exit{OK: []int{0, 3}, User: []int{2},
-		Transient: []int{75}}}}
-	exited := func(code, signal int) batch.Record {
-		return batch.Record{Ended: true, Cause: batch.Exited, ExitCode: code, Signal: signal}
-	}
-	for _, c := range []struct {
-		end     batch.Record
-		class   definition.Class
-		message string
-	}{
-		{exited(0, 0), "", ""},
-		{exited(3, 0), "", ""},
-		{exited(1, 0), "definition", "exit code 1"},
-		{exited(2, 0), "user", "exit code 2"},
-		{exited(75, 0), "site-transient", "exit code 75"},
-		{exited(0, 9), "definition", "SIGKILL"},
-		{batch.Record{Ended: true, Cause: batch.OverRunLimit}, definition.ClassRunLimit, "limit of 1m0s"},
-		{batch.Record{Ended: true, Cause: batch.Cancelled, Reason: "by root"}, "site-config", "by root"},
-		{batch.Record{Ended: true, Cause: batch.OutOfMemory}, "definition", "64 MiB"},
-		{batch.Record{Ended: true, Cause: batch.NodeFailed}, "site-transient", "machine"},
-		{batch.Record{Ended: true, Cause: batch.NeverStarts, Reason: "AssocMaxCpuPerJobLimit"}, "site-config",
-			"size of the job: the batch system"},
-		{batch.Record{Ended: true, Cause: batch.Preempted}, "preempted", "another one"},
-		{batch.Record{Ended: true, Cause: batch.Unknown}, "site-transient", "unknown reason"},
-		{batch.Record{Ended: true, Cause: "new"}, "site-transient", "unknown reason"},
-	} {
-		a := newAttempt(t)
-		jobtest.MarkStarted(t, a.Job)
-		err := a.failureOf(c.end, d)
-		var f *job.Failure
-		if c.class == "" {
-			if err != nil {
-				t.Errorf("%+v: %v", c.end, err)
-			}
-			continue
-		}
-		if !errors.As(err, &f) || f.Class != c.class || !strings.Contains(f.Message, c.message) {
-			t.Errorf("%+v: got %+v, want %s %q", c.end, f, c.class, c.message)
-		}
-	}
-}
-
-// TestOutputsNotOnDisk: the code was successful, but its outputs could not be written to disk.
-func TestOutputsNotOnDisk(t *testing.T) {
-	a := newAttempt(t)
-	write(t, a.Dir.MetaFile(batch.ExitFile),
-		"consort-exit 1\njob j1\nepoch 1\nid -\nhost n1\npid 5\nboot -\nstatus 0\nerror sync\ncause -\n"+
-			strings.Repeat("0m0.010000s 0m0.000000s\n", 2)+"done\n")
-	err := a.failureOf(batch.Record{Ended: true, Cause: batch.Exited},
-		&definition.Definition{Run: definition.Run{Exit: definition.Exit{OK: []int{0}}}})
-	var f *job.Failure
-	if !errors.As(err, &f) || f.Class != "site-transient" ||
-		!strings.Contains(f.Message, "could not be written to the site's disk") {
-		t.Errorf("got %v", err)
-	}
-}
-
 // TestHostileFiles: a code can replace its logs with anything.
 func TestHostileFiles(t *testing.T) {
 	a := newAttempt(t)
@@ -283,22 +222,6 @@ func TestShortArgv(t *testing.T) {
 	}
 }
 
-func TestAddAccounting(t *testing.T) {
-	start := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	var f siteapi.Facts
-	addRecord(&f,
-		batch.Record{Cause: batch.Exited, ExitCode: 4, Start: start, End: start.Add(2 * time.Second), CPUSeconds: 1,
-			Node: "n1"})
-	if f.ExitCode == nil || *f.ExitCode != 4 || f.Usage.WallSeconds != 2 || f.Node != "n1" || f.Signal != "" {
-		t.Errorf("got %+v", f)
-	}
-	f = siteapi.Facts{}
-	addRecord(&f, batch.Record{Cause: batch.Exited, Signal: 15})
-	if f.ExitCode != nil || f.Signal != "SIGTERM" || f.Ended.IsZero() {
-		t.Errorf("got %+v", f)
-	}
-}
-
 // TestLostManifest: the manifest is not synced, so a power cut can damage it in any way.
 func TestLostManifest(t *testing.T) {
 	for _, left := range []string{"", "[{\"output\":\"a\"", "\x00\x00\x00\x00"} {
@@ -331,41 +254,6 @@ func FuzzRecover(f *testing.F) {
 		_ = a.Info()
 		_ = rt.Slots.Free()
 	})
-}
-
-// TestDefinitionLimits: a lease cannot request more than the definition allows.
-func TestDefinitionLimits(t *testing.T) {
-	d := &definition.Definition{
-		Duration: definition.DurationRange{Max: config.Duration(time.Minute)},
-		Limits: definition.Limits{
-			Nodes: definition.Range[int]{Max: 2}, Tasks: definition.Range[int]{Max: 1}, Cores: definition.Range[int]{Max: 4},
-			Memory: definition.Range[config.Size]{Max: config.GiB},
-		},
-	}
-	for what, c := range map[string]struct {
-		change  func(*siteapi.Lease)
-		allowed bool
-	}{
-		"nothing special": {func(*siteapi.Lease) {}, true},
-		"the most": {func(l *siteapi.Lease) {
-			l.Resources = siteapi.Resources{Nodes: 2, Tasks: 2, Cores: 4, MemoryBytes: 1 << 30}
-		}, true},
-		"nodes":         {func(l *siteapi.Lease) { l.Resources.Nodes = 3 }, false},
-		"tasks":         {func(l *siteapi.Lease) { l.Resources.Tasks = 2 }, false},
-		"cores":         {func(l *siteapi.Lease) { l.Resources.Cores = 5 }, false},
-		"GPUs":          {func(l *siteapi.Lease) { l.Resources.GPUs = 1 }, false},
-		"memory":        {func(l *siteapi.Lease) { l.Resources.MemoryBytes = 1<<30 + 1 }, false},
-		"scratch":       {func(l *siteapi.Lease) { l.Resources.ScratchBytes = 1 }, false},
-		"a longer time": {func(l *siteapi.Lease) { l.RunLimitSeconds = 61 }, false},
-		"no run limit":  {func(l *siteapi.Lease) { l.RunLimitSeconds = 0 }, false},
-	} {
-		a := newAttempt(t)
-		c.change(&a.Lease)
-		var failure *job.Failure
-		if err := a.checkDefinitionLimits(d); errors.As(err, &failure) == c.allowed {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
 }
 
 // TestStuckJobHasNoSlot: a job that the batch system would never start leaves its room to others.

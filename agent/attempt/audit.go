@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"consort/agent/attempt/launch"
 	"consort/agent/audit"
 	"consort/agent/batch"
 )
@@ -43,7 +44,7 @@ func (a *Attempt) auditEnd(end batch.Record) {
 	a.isEndAudited = true
 
 	facts := a.facts()
-	addRecord(&facts, end) // a cancelled job can lack the times that the batch system knows
+	launch.AddRecord(&facts, end) // a cancelled job can lack the times that the batch system knows
 	e := a.auditEvent()
 	e.Cause, e.Reason, e.Signal = string(end.Cause), end.Reason, end.Signal
 	e.CPUSeconds, e.WallSeconds = facts.Usage.CPUSeconds, facts.Usage.WallSeconds

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/agent/attempt/launch"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/failpoint"
@@ -70,16 +71,12 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		}
 		if seen.Record.Ended {
 			failpoint.Here("agent-after-exit-file")
-			a.noteSlurmEnd(ctx, seen.Record)
-			return a.saveEnd(seen.Record)
+			return a.saveEnd(ctx, seen.Record)
 		}
 		if seen.Forgotten && !a.submittedAgain {
 			return a.submitAgain()
 		}
-		a.noteRequeue()
-		if seen.State == batch.Suspended && a.slurmJob() != nil {
-			a.keepEarlierLogs()
-		}
+		a.steps.Launch().Watch(seen.State)
 		if err := a.reportStatus(seen.Status, reports); err != nil {
 			return err
 		}
@@ -151,24 +148,27 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 }
 
 // saveEnd saves how the job ended.
-func (a *Attempt) saveEnd(end batch.Record) error {
+func (a *Attempt) saveEnd(ctx context.Context, end batch.Record) error {
+	change := a.ending(ctx, end)
 	if end.Succeeded() {
-		if err := a.workspace().Complete(a.onDisk().Prepared); err != nil {
+		if err := a.steps.Workspace().Complete(a.onDisk().Prepared); err != nil {
 			return err
 		}
 	}
-	a.deleteSecrets()
+	a.DeleteSecrets()
 	a.auditEnd(end)
-	return a.save(journal.Ended, a.rt.Journal.PutUnsynced, a.ending(end))
+	return a.save(journal.Ended, a.rt.Journal.PutUnsynced, change)
 }
 
 // ending returns the change that stores how the job ended, and the versions of the software that it used. It reads
 // their files first: a change runs with mu held, which polls need, and the file server may hang.
-func (a *Attempt) ending(end batch.Record) func(*entryData) {
-	versions := readVersions(a.Dir.Meta(), a.data.AskedVersions)
+func (a *Attempt) ending(ctx context.Context, end batch.Record) func(*entryData) {
+	plan := a.steps.Launch().Finish(ctx, *a.plan(), a.onDisk(), a.batchJob(), end)
+	versions := launch.ReadVersions(a.Dir.Meta(), a.data.AskedVersions)
 	return func(d *entryData) {
-		d.End = &end
-		addRecord(&d.Facts, end)
+		d.End, d.Plan = &end, plan
+		d.LeftBehind = d.LeftBehind || plan.SharesCopy()
+		launch.AddRecord(&d.Facts, end)
 		d.Facts.Software = slices.Concat(d.Facts.Software, versions)
 		d.AskedVersions = nil // they are in Facts now
 	}

@@ -1,13 +1,8 @@
 package attempt
 
 import (
-	"errors"
-
-	"golang.org/x/sys/unix"
-
 	"consort/agent/attempt/job"
 	"consort/shared/definition"
-	"consort/shared/lazyregexp"
 )
 
 // This file tells the input cache how much disk space the jobs need.
@@ -36,26 +31,5 @@ func (a *Attempt) diskNeed() job.DiskNeed {
 		return job.DiskNeed{}
 	}
 	r := a.Lease.Resources
-	return job.DiskNeed{Inputs: a.inputs.Placing(), Scratch: r.ScratchBytes * int64(max(1, r.Nodes))}
-}
-
-var (
-	saysDiskFull  = lazyregexp.New(`(?i)no space left on device`)
-	saysQuotaFull = lazyregexp.New(`(?i)disk quota exceeded`)
-)
-
-// clearCacheAfterRun makes room for a repetition if the code has met a full disk or quota. The words about a full disk
-// are not enough, because they can mean another one, such as /tmp of the compute node.
-func (a *Attempt) clearCacheAfterRun(failure error) {
-	if failure == nil || !a.rt.Cache.SharesDisk(a.rt.WorkFolder) {
-		return
-	}
-	said := append(a.Dir.EndOfErrors(), failure.Error()...)
-	writeErr := a.Dir.Write(a.Dir.OwnFile("room"), make([]byte, 64<<10))
-	isQuota := saysQuotaFull.Match(said) || errors.Is(writeErr, unix.EDQUOT)
-	isFull := isQuota || job.IsDiskFull(writeErr) || saysDiskFull.Match(said) && a.rt.Cache.IsTight()
-	if isFull && a.rt.Cache.Clear(isQuota) {
-		a.Notes.Add("a disk or quota was full, so the site has emptied its input cache; there may be enough space for " +
-			"the job now")
-	}
+	return job.DiskNeed{Inputs: a.steps.Inputs.Placing(), Scratch: r.ScratchBytes * int64(max(1, r.Nodes))}
 }

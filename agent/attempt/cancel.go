@@ -3,6 +3,7 @@ package attempt
 import (
 	"context"
 
+	"consort/agent/attempt/launch"
 	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -19,9 +20,8 @@ func (a *Attempt) stopJob(ctx context.Context) error {
 	job.Cancel()
 	for {
 		if end := job.Verdict().Record; end.Ended {
-			a.noteSlurmEnd(ctx, end)
 			a.auditEnd(end)
-			return a.save(a.stage(), a.rt.Journal.PutUnsynced, a.ending(end))
+			return a.save(a.stage(), a.rt.Journal.PutUnsynced, a.ending(ctx, end))
 		}
 		select {
 		case <-a.wake:
@@ -44,7 +44,7 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 		return err
 	}
 
-	a.deleteSecrets()
+	a.DeleteSecrets()
 	if a.needsNoReport() {
 		return a.forget(ctx)
 	}
@@ -81,8 +81,7 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error) {
 	defer a.reportSlowUpload(ctx)()
 	a.observeReads(ctx)
-	a.noteLeftovers()
-	a.noteNetwork()
+	launch.NoteStop(a.Job)
 	left, err := a.sendIncompleteOutputs(ctx)
 	if err != nil {
 		return siteapi.CloseRequest{}, err

@@ -6,7 +6,6 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/upload"
-	"consort/agent/attempt/workspace"
 	"consort/agent/client"
 )
 
@@ -27,16 +26,16 @@ func (a *Attempt) sendCheckpoint(ctx context.Context, stop *job.Failure) (upload
 			return sent, err
 		}
 	}
-	*stop = *a.workspace().(workspace.Checkpointer).PartLost(a.ended(), *stop, err)
+	*stop = *a.steps.Checkpointer().PartLost(a.ended(), *stop, err)
 	return upload.Manifest{}, nil
 }
 
 func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *job.Failure) (upload.Manifest, error) {
-	bundle, err := a.load(ctx)
+	bundle, err := a.steps.Load(ctx)
 	if err != nil {
 		return upload.Manifest{}, err
 	}
-	parts, e := a.workspace().(workspace.Checkpointer), a.ended()
+	parts, e := a.steps.Checkpointer(), a.ended()
 	files, err := parts.CollectPart(ctx, bundle, e)
 	a.keepFindings(e)
 	if err != nil {

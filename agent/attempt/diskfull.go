@@ -4,16 +4,17 @@ import (
 	"context"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/steps"
 )
 
 // WaitsForDisk reports whether the attempt has found a disk too full for any job. That can be a quota or a limit on the
 // number of files, which the free space of the disk does not show.
 func (a *Attempt) WaitsForDisk() bool {
-	return a.inputs.WaitsForDisk()
+	return a.steps.Inputs.WaitsForDisk()
 }
 
 // prepareOnDisk calls prepare. While the disk is full, it repeats that, and the user sees why.
-func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
+func (a *Attempt) prepareOnDisk(ctx context.Context) (steps.Prepared, error) {
 	stopReport := a.reportIfSlow(ctx, "staging", doingStaging)
 	prepared, err := a.prepare(ctx)
 	stopReport()
@@ -26,7 +27,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	select {
 	case <-a.confirmed:
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return prepared, context.Cause(ctx)
 	}
 	reports := a.startReports(ctx)
 	defer reports.stop()
@@ -34,7 +35,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	facts.Reason = "the site's disk or quota is full"
 	reports.report("staging", facts)
 
-	err = a.inputs.RetryWhileFull(ctx, err, func() (err error) {
+	err = a.steps.Inputs.RetryWhileFull(ctx, err, func() (err error) {
 		prepared, err = a.prepare(ctx)
 		return err
 	})

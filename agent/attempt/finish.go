@@ -85,7 +85,7 @@ func (a *Attempt) finishAnswered(answer siteapi.Answer, stage journal.Stage) err
 
 // reportFailure reports that the attempt failed. Before that, it sends the logs and the outputs that exist.
 func (a *Attempt) reportFailure(ctx context.Context) error {
-	a.deleteSecrets()
+	a.DeleteSecrets()
 
 	var message siteapi.FailRequest
 	exists, err := a.finalMessage(&message)
@@ -174,7 +174,7 @@ func (a *Attempt) forget(ctx context.Context) error {
 	if err := awaitRemoval(ctx, a.releaseFolder); err != nil {
 		return err
 	}
-	a.workspace().Forget(a.onDisk().Prepared, a.stage() == journal.Committed)
+	a.steps.Workspace().Forget(a.onDisk().Prepared, a.stage() == journal.Committed)
 	if err := a.rt.Journal.Delete(a.Lease.Job, a.Lease.Epoch); err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func TestReplacedFolders(t *testing.T) {
 	if said := a.ended().ExitMessage(1, &definition.Definition{}); said != noWords {
 		t.Errorf("the message is %q", said)
 	}
-	a.deleteSecrets()
+	a.DeleteSecrets()
 	if err := errors.Join(a.copyEntry(), a.Dir.Write(a.Dir.OwnFile(jobdir.ManifestFile), []byte("[]"))); err != nil {
 		t.Error(err)
 	}
@@ -104,7 +104,7 @@ func TestReplacedAttemptFolder(t *testing.T) {
 			if text := a.ended().ExitMessage(1, &definition.Definition{}); text != noWords {
 				t.Errorf("the message is %q", text)
 			}
-			a.deleteSecrets()
+			a.DeleteSecrets()
 			if err := a.removeFolder(); err != nil {
 				t.Error(err)
 			}
@@ -140,6 +140,8 @@ func placeTestInput(t *testing.T, a *Attempt) error {
 	a.DiskNeed = func() job.DiskNeed { return job.DiskNeed{} }
 	a.Lease.Inputs = []siteapi.Input{{Name: "data", SHA256: sha, Size: size}}
 	bundle := &definition.Bundle{Definition: &definition.Definition{Inputs: []definition.Input{{Name: "data", File: "data.txt"}}}}
-	_, err = a.inputs.Place(t.Context(), bundle, new(job.Permission), a.Dir.Work())
+	_, err = a.steps.Inputs.Place(t.Context(), bundle, new(job.Permission), a.Dir.Work())
 	return err
 }
+
+const noWords = "the code ended with exit code 1"

@@ -111,7 +111,7 @@ func (l *liveLogs) follow(ctx context.Context, name string) {
 // readChunk reads the next bytes of a log from offset. If offset is negative or after the end, it starts near the
 // end. A missing log is empty.
 func (a *Attempt) readChunk(name string, offset int64) (chunk []byte, at int64, err error) {
-	f, log, err := a.openLog(name)
+	f, log, err := a.steps.Launch().OpenLog(name)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, jobfile.ErrIrregular) {
 		return nil, max(0, offset), nil
 	}

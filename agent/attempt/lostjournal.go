@@ -116,7 +116,9 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	entry, begun := readEntry(a.Dir, a.Ref())
 	var before entryData
 	hasData := json.Unmarshal(entry.Data, &before) == nil
-	a.setSlurmJob(before.Slurm)
+	a.mu.Lock()
+	a.data.Plan = before.Plan // the search needs it
+	a.mu.Unlock()
 	a.setBatchID(entry.BatchID)
 	found, err := a.batchJob().Find(ctx)
 	if err != nil {
@@ -131,7 +133,7 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	a.Logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
 	a.setBatchID(id)
 	a.Notes.Restore(before.Facts.CodedNotes())
-	a.chooseByRecord(&before)
+	a.steps.Resume(before.Prepared, before.Plan)
 	isHeld := batch.IsHeld(a.Dir.Meta())
 	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {
 		if hasData {
@@ -176,7 +178,7 @@ func (a *Attempt) copyEntry() error {
 	entry := a.entry
 	a.mu.Unlock()
 	if a.rt.IsLocal { // the submit follows at once, so one copy is enough
-		entry.BatchID = a.batchName()
+		entry.BatchID = ids.BatchName(a.Lease.Job, a.Lease.Epoch)
 	}
 	data, err := json.Marshal(entry)
 	if err != nil {

@@ -14,9 +14,7 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
-	"consort/agent/batch"
 	"consort/agent/journal"
-	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
 )
@@ -164,16 +162,5 @@ func TestFindUnclaimed(t *testing.T) {
 	}
 	if all, err := FindUnclaimed(rt, nil); err != nil || len(all) != maxUnclaimed {
 		t.Errorf("got %d attempts, %v", len(all), err)
-	}
-}
-
-// TestUnknownEndOfAdoptedJob: if it is not known how an adopted job ended, the attempt fails as lost.
-func TestUnknownEndOfAdoptedJob(t *testing.T) {
-	a := newAttempt(t)
-	a.data.Adopted = true
-	var failure *job.Failure
-	err := a.failureOf(batch.Record{Ended: true, Cause: batch.Unknown}, &definition.Definition{})
-	if !errors.As(err, &failure) || failure.Class != "lost" {
-		t.Errorf("got %v", err)
 	}
 }

@@ -3,7 +3,6 @@ package attempt
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"consort/agent/attempt/job"
@@ -11,7 +10,6 @@ import (
 	"consort/agent/journal"
 	"consort/agent/suspect"
 	"consort/shared/definition"
-	"consort/shared/terminal"
 )
 
 // onNode describes the job for the search for broken nodes. The caller holds mu.
@@ -52,12 +50,4 @@ func (a *Attempt) judgeNode(end batch.Record, result error) {
 	if ok {
 		a.rt.Suspects.Ended(job, failed)
 	}
-}
-
-// noteProcessor adds the processor that the wrapper has found. The next save writes that to the journal.
-func (a *Attempt) noteProcessor() {
-	model := strings.Join(strings.Fields(terminal.Text(a.Dir.ReadStart("processor", 100))), " ")
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.data.Facts.Processor = model
 }

@@ -25,13 +25,9 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]job.Output, error) {
 }
 
 func (a *Attempt) collect(ctx context.Context) (workspace.Collected, error) {
-	bundle, err := a.load(ctx)
-	if err != nil {
-		return workspace.Collected{}, err
-	}
 	e := a.ended()
 	defer a.keepFindings(e)
-	return a.workspace().Collect(ctx, bundle, e)
+	return a.steps.Collect(ctx, e)
 }
 
 // maxIncompleteTries is how often the agent tries to send the outputs of a job that did not succeed.

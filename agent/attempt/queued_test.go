@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/launch"
 	"consort/agent/journal"
 )
 
@@ -15,7 +16,7 @@ import (
 func TestMoveAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, isBound := range []bool{false, true} {
-			saved := entryData{MayRun: true, IsBound: isBound}
+			saved := entryData{MayRun: true, Plan: launch.Plan{IsBound: isBound}}
 			new(queueFacts).update(&saved)
 			data, err := json.Marshal(saved)
 			if err != nil {

@@ -175,7 +175,7 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	if err := a.workspace().Unclaim(a.onDisk().Prepared); err != nil {
+	if err := a.steps.Workspace().Unclaim(a.onDisk().Prepared); err != nil {
 		return err
 	}
 	failpoint.Here("agent-recall-before-return")

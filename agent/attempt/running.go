@@ -81,9 +81,9 @@ func (a *Attempt) visibleFiles(ctx context.Context, q siteapi.JobQuestion) ([]wo
 }
 
 func (a *Attempt) searchWritten(ctx context.Context) ([]workspace.WrittenFile, error) {
-	b, err := a.load(ctx)
+	b, err := a.steps.Load(ctx)
 	if err != nil {
 		return nil, a.WithoutDetails("cannot load the job's definition", err)
 	}
-	return a.workspace().Written(ctx, b, a.onDisk())
+	return a.steps.Workspace().Written(ctx, b, a.onDisk())
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/launch"
 	"consort/agent/audit"
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -35,5 +36,5 @@ type Runtime struct {
 	Submitted func(lease *siteapi.Lease, where batch.Placement, err error)
 
 	running atomic.Int64 // attempts in Run
-	order   submitOrder
+	order   launch.Order
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"consort/agent/attempt/launch"
 	"consort/agent/journal"
 	"consort/agent/slots"
 	"consort/shared/siteapi"
@@ -47,23 +48,23 @@ func slotNeeds(lease *siteapi.Lease, d *entryData) siteapi.Resources {
 }
 
 // awaitSlot waits for a slot or a predecessor, and tells the user why the job waits. The lease must be confirmed.
-func (a *Attempt) awaitSlot(ctx context.Context) error {
+func (a *Attempt) awaitSlot(ctx context.Context, p *launch.Plan) error {
 	if a.Slot.State().IsHeld {
 		return nil
 	}
 
 	a.slow = slowState{} // the preparation may have reported another reason
 	defer a.reportIfSlow(ctx, "staging", awaitingSlot)()
-	defer a.limitSlotWait()()
+	defer a.limitSlotWait(p)()
 	return a.Slot.Await(ctx)
 }
 
 // limitSlotWait gives the job back if it has no slot after maxSlotWait, unless stop is called first.
-func (a *Attempt) limitSlotWait() (stop func() bool) {
+func (a *Attempt) limitSlotWait(p *launch.Plan) (stop func() bool) {
 	timer := time.AfterFunc(maxSlotWait, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		keepsItsPlace := a.data.Slurm.isSingleton() // a later job of its chain would overtake it
+		keepsItsPlace := p.KeepsOrder() // a later job of its chain would overtake it
 		if a.Slot.State().IsAwaited && a.isRecallable() && !keepsItsPlace {
 			a.returnReason = "the job was ready to start, but the jobs ahead of it ran longer than expected"
 			a.beginRecall()
@@ -74,13 +75,13 @@ func (a *Attempt) limitSlotWait() (stop func() bool) {
 
 // submitInTurn submits the job within the site's limits. It calls waiting as batch.Job.Submit does.
 func (a *Attempt) submitInTurn(ctx context.Context, waiting func(reason string)) error {
-	if err := a.awaitSlot(ctx); err != nil {
+	if err := a.awaitSlot(ctx, a.plan()); err != nil {
 		return err
 	}
 
 	if s := a.Slot.State(); s.Predecessor != nil {
 		a.batchJob().SetPredecessor(*s.Predecessor, s.Granted)
-		defer a.limitSlotWait()()
+		defer a.limitSlotWait(a.plan())()
 	}
 	return a.batchJob().Submit(ctx, waiting)
 }

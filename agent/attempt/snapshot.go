@@ -159,7 +159,7 @@ func (s *snapshot) copyTo(ctx context.Context, to *os.File) (hasChanged bool, _ 
 
 // withFile opens the job's file. What use reads does not count as a read by the job.
 func (s *snapshot) withFile(use func(*os.File) error) error {
-	return s.workspace().Peek(s.file, s.open, use)
+	return s.steps.Workspace().Peek(s.file, s.open, use)
 }
 
 func (s *snapshot) open() (*os.File, error) {

@@ -4,12 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/launch"
 	"consort/agent/attempt/upload"
 	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
@@ -20,31 +18,20 @@ import (
 // entryData is what this package stores in Entry.Data of the journal.
 type entryData struct {
 	workspace.Prepared
+	launch.Plan
 	workspace.Findings
 	upload.Sealed
 
-	Facts         siteapi.Facts   `json:"facts"`
-	MayRun        bool            `json:"mayRun,omitempty"`        // the batch system may have a job of the attempt
-	Adopted       bool            `json:"adopted,omitempty"`       // the journal was lost, and the attempt was found again
-	EndedByAgent  *job.Failure    `json:"endedByAgent,omitempty"`  // why the agent cancelled the job
-	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
-	UploadNode    string          `json:"uploadNode,omitempty"`    // id of the coordinator that receives the outputs
-	End           *batch.Record   `json:"end,omitempty"`           // nil: the job has not ended, or never ran
-	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
-	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
-	CacheDir      string          `json:"cacheDir,omitempty"`      // see batch.Spec
-	Isolate       bool            `json:"isolate,omitempty"`       // see batch.Spec
-	CutNetwork    bool            `json:"cutNetwork,omitempty"`    // see batch.Spec
-	OwnBatchJob   bool            `json:"ownBatchJob,omitempty"`   // see batch.Spec
-	NoArray       bool            `json:"noArray,omitempty"`       // see batch.Spec
-	Failure       *job.Failure    `json:"failure,omitempty"`
-	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
-	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
+	Facts        siteapi.Facts   `json:"facts"`
+	MayRun       bool            `json:"mayRun,omitempty"`       // the batch system may have a job of the attempt
+	Adopted      bool            `json:"adopted,omitempty"`      // the journal was lost, and the attempt was found again
+	EndedByAgent *job.Failure    `json:"endedByAgent,omitempty"` // why the agent cancelled the job
+	UploadNode   string          `json:"uploadNode,omitempty"`   // id of the coordinator that receives the outputs
+	End          *batch.Record   `json:"end,omitempty"`          // nil: the job has not ended, or never ran
+	Failure      *job.Failure    `json:"failure,omitempty"`
+	NoReport     bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
+	Final        json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
 
-	SeedLine   string      `json:"seedLine,omitempty"`  // see keepSeedLine
-	HiddenDir  string      `json:"hiddenDir,omitempty"` // see batch.Spec
-	IsBound    bool        `json:"isBound,omitempty"`   // no other site can run the job
-	Slurm      *slurmJob   `json:"slurm,omitempty"`
 	Recall     recallState `json:"recall,omitempty"`
 	MoveReason string      `json:"moveReason,omitempty"` // empty: the recall is no move
 	Ready      time.Time   `json:"ready,omitzero"`       // when the wait for the start began
@@ -130,31 +117,6 @@ func (a *Attempt) setBatchID(id string) {
 
 func now() time.Time { return time.Now().UTC() }
 
-// addRecord adds to facts how the job ended.
-func addRecord(f *siteapi.Facts, end batch.Record) {
-	f.Started = firstTime(end.Start.UTC(), f.Started)
-	f.Ended = firstTime(end.End.UTC(), now())
-	f.Reason = end.Reason
-	if end.ID != "" {
-		f.BatchID = end.ID
-	}
-	if end.Node != "" {
-		f.Node = end.Node
-	}
-	if name := unix.SignalName(syscall.Signal(end.Signal)); name != "" {
-		f.Signal = name
-	} else if end.Cause == batch.Exited {
-		code := workspace.ExitStatus(end)
-		f.ExitCode = &code
-	}
-	f.Usage = &siteapi.Usage{CPUSeconds: end.CPUSeconds, MaxRSSBytes: end.MaxRSSBytes, NodeMemoryBytes: end.NodeMemoryBytes}
-	if end.Ran > 0 {
-		f.Usage.WallSeconds = end.Ran.Seconds()
-	} else if !f.Started.IsZero() {
-		f.Usage.WallSeconds = max(0, f.Ended.Sub(f.Started).Seconds())
-	}
-}
-
 // firstTime returns the first of the times that is set.
 func firstTime(times ...time.Time) time.Time {
 	for _, t := range times {
@@ -174,7 +136,7 @@ func (a *Attempt) onDisk() *workspace.OnDisk {
 
 // ended returns the job after its end. The caller passes it to keepFindings afterwards.
 func (a *Attempt) ended() *workspace.Ended {
-	e := &workspace.Ended{OnDisk: *a.onDisk(), Facts: a.facts(), SharesCopy: a.sharesCopy()}
+	e := &workspace.Ended{OnDisk: *a.onDisk(), Facts: a.facts(), SharesCopy: a.plan().SharesCopy()}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e.Findings, e.EndedByAgent, e.IsAdopted = a.data.Findings, a.data.EndedByAgent, a.data.Adopted
@@ -189,10 +151,17 @@ func (a *Attempt) keepFindings(e *workspace.Ended) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.data.Findings, a.data.Facts.SiteFiles = e.Findings, e.Facts.SiteFiles
+	a.data.Facts.Processor, a.data.Facts.HashSeed = e.Facts.Processor, e.Facts.HashSeed
 }
 
 func (a *Attempt) observeReads(ctx context.Context) {
 	e := a.ended()
-	a.workspace().Observe(ctx, e)
+	a.steps.Workspace().Observe(ctx, e)
 	a.keepFindings(e)
+}
+
+func (a *Attempt) plan() *launch.Plan {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return new(a.data.Plan)
 }

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
-	"consort/shared/ids"
 )
 
 // submit submits the attempt's job to the batch system, unless an earlier try has. The journal has the intention, so
@@ -67,7 +66,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	} else if err != nil {
 		return job.PreparationFailure(err)
 	}
-	if err := a.workspace().Claim(ctx, a.onDisk().Prepared, neighbours{a.rt.Journal}); err != nil {
+	if err := a.steps.Workspace().Claim(ctx, a.onDisk().Prepared, neighbours{a.rt.Journal}); err != nil {
 		return err
 	}
 
@@ -87,15 +86,15 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.unanswered = true // a runner may have taken it
 		return a.cancelWithoutContact()
 	}
-	if a.rt.Submitted != nil && a.slurmJob() == nil { // the options of a job script say nothing about the site
+	if a.rt.Submitted != nil && a.data.HasSiteOptions() {
 		asked := a.Lease
-		asked.RunLimitSeconds = int64(a.runLimit().Seconds())
+		asked.RunLimitSeconds = int64(a.onDisk().RunLimit().Seconds())
 		a.rt.Submitted(&asked, a.data.Placement, err)
 	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
 		a.Logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the batch settings of `+
 			"each rule in the policy", "error", err)
-		return job.Refusedf(a.classOfSite(), "site %s: %v", a.rt.Site, err)
+		return job.Refusedf(a.data.ClassOfSite(), "site %s: %v", a.rt.Site, err)
 	}
 	if errors.Is(err, batch.ErrDeleted) {
 		return job.Failf(definition.ClassSiteTransient, "%v", err)
@@ -170,7 +169,7 @@ func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
+	if err := a.savePrepared(prepared); err != nil {
 		return false, err
 	}
 	return false, batch.ReleaseStart(a.Dir.Meta())
@@ -187,20 +186,7 @@ func (a *Attempt) findJob(ctx context.Context) (bool, error) {
 	return a.batchJob().Find(ctx)
 }
 
-// batchName returns the name of the job in the batch system.
-func (a *Attempt) batchName() string { return ids.BatchName(a.Lease.Job, a.Lease.Epoch) }
-
 // batchSpec describes the job to the batch system. The caller holds mu.
 func (a *Attempt) batchSpec() batch.Spec {
-	return batch.Spec{
-		Name: a.batchName(), Job: a.Lease.Job, Epoch: a.Lease.Epoch,
-		Dir: a.Dir.Meta(), WorkDir: a.Dir.Work(), TmpDir: a.Dir.Tmp(), ReadOnlyDir: a.Dir.Own(),
-		Wrapper: a.Dir.MetaFile(batch.WrapperFile), Owner: a.Lease.Owner, DataFolders: a.data.DataFolders,
-		Resources: a.Lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
-		Isolate: a.data.Isolate, JobScript: a.data.Slurm.jobScript(),
-		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
-		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice, HiddenDir: a.data.HiddenDir, NoArray: a.data.NoArray,
-		Row:    batch.Row{Sweep: a.Lease.Sweep, Name: a.Lease.Row, Created: a.Lease.Created},
-		NoLane: !slices.Contains(a.Lease.RetryClasses, definition.ClassPreempted), // see checkLane
-	}
+	return a.data.Spec(&workspace.OnDisk{Job: a.Job, Prepared: a.data.Prepared})
 }

@@ -66,7 +66,7 @@ func (a *Attempt) asLostOutputs(err error) error {
 func (a *Attempt) send(
 	ctx context.Context, send func(context.Context, job.Outputs) (upload.Sent, error), files []job.Output,
 ) ([]job.Output, error) {
-	sent, err := send(ctx, job.Outputs{Dir: a.work(), Files: files, MayChange: a.sharesCopy()})
+	sent, err := send(ctx, job.Outputs{Dir: a.work(), Files: files, MayChange: a.plan().SharesCopy()})
 	if errors.Is(err, staging.ErrChanged) {
 		a.foundOutputs = nil // the step is repeated without that file
 	}

@@ -2,8 +2,6 @@ package attempt
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
@@ -117,20 +115,6 @@ func (a *Attempt) observeWaits(ctx context.Context, send sendReport) context.Con
 			if !ws.watching {
 				ws.watching = true
 				ws.wg.Go(func() { a.reportWaits(ctx, send) })
-			}
-		}
-	})
-}
-
-// printWaits is observeWaits for an attempt without coordinators: it prints each error.
-func printWaits(ctx context.Context, w io.Writer) context.Context {
-	var mu sync.Mutex
-	return retry.WithObservers(ctx, func() retry.Observer {
-		return func(err error) {
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				fmt.Fprintln(w, "consort:", err)
 			}
 		}
 	})

@@ -14,7 +14,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/allow"
-	"consort/agent/attempt"
+	"consort/agent/attempt/launch"
 	"consort/shared/definition"
 	"consort/shared/shellword"
 )
@@ -112,7 +112,7 @@ func TryReports(ctx context.Context, system Batch, t agent.Trial) (all []Result)
 				fmt.Sprintf(`install it, or name it with "consort-agent software add %s"; until then, the jobs of this code `+
 					"will probably fail here", s.Name)))
 		} else {
-			found = append(found, strings.TrimSpace(s.Name+" "+attempt.VersionIn([]byte(text))))
+			found = append(found, strings.TrimSpace(s.Name+" "+launch.VersionIn([]byte(text))))
 		}
 	}
 	if all == nil {

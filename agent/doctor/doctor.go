@@ -42,7 +42,7 @@ type Batch interface {
 	Check(ctx context.Context) []batch.Finding
 	// Capabilities returns what the site offers to one job with a placement.
 	Capabilities(ctx context.Context, where batch.Placement) (siteapi.Capabilities, error)
-	// Run runs a trial job, and returns its standard output. See attempt.RunTrial for its errors.
+	// Run runs a trial job, and returns its standard output. See trial.Run for its errors.
 	Run(ctx context.Context, t agent.Trial) (output string, err error)
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/agenttest"
-	"consort/agent/attempt"
+	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
@@ -120,7 +120,7 @@ func TestProblems(t *testing.T) {
 		{"wrong cluster", "site key", "^cluster = .*$", "cluster = 'other'", queue{}, "not valid", "ask the operator"},
 		{"state is a file", "disk of state", "^state = .*$", "state = '" + file + "'", queue{}, "not a directory",
 			"set state"},
-		{"not shared", "work folder", none, "", queue{err: attempt.ErrNotShared}, "compute nodes", "set work"},
+		{"not shared", "work folder", none, "", queue{err: trial.ErrNotShared}, "compute nodes", "set work"},
 		{"no trial", "trial job", none, "", queue{err: errors.New("invalid partition")}, "invalid partition", "by hand"},
 		{"key is exposed", "protection", none, "", queue{output: "node n\nreads /k\nwrites /p\n"},
 			"a job can read /k and write /p", "What a code can do"},

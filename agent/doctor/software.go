@@ -10,7 +10,8 @@ import (
 	"strings"
 
 	"consort/agent"
-	"consort/agent/attempt"
+	"consort/agent/attempt/launch"
+	"consort/agent/attempt/trial"
 	"consort/agent/policy"
 )
 
@@ -24,10 +25,10 @@ func (t *trials) checkSoftware(ctx context.Context) (all []Result) {
 		if s := t.policy.Software[name]; !s.NeedsSetup() && !slices.ContainsFunc(s.Path, isNoFolder) {
 			continue
 		}
-		trial, cancel := context.WithTimeout(ctx, t.cfg.TrialTimeout)
+		limited, cancel := context.WithTimeout(ctx, t.cfg.TrialTimeout)
 		result := ok("software "+name, "a trial job has loaded it")
-		_, err := TrySoftware(trial, t.system, t.placed(agent.Trial{Software: name}))
-		if errors.Is(err, attempt.ErrWaiting) {
+		_, err := TrySoftware(limited, t.system, t.placed(agent.Trial{Software: name}))
+		if errors.Is(err, trial.ErrWaiting) {
 			result = t.problemUnlessWaiting(result.Check, err)
 		} else if err != nil {
 			result = problem(result.Check, err.Error(), "correct [software."+name+"] in the policy; see docs/sites/software.md")
@@ -81,5 +82,5 @@ func TrySoftware(ctx context.Context, system Batch, t agent.Trial) (Found, error
 	t.Command = slices.Concat([]string{"/bin/sh", "-c", softwareScript, "consort"}, s.Path, []string{"--"}, t.Command)
 	output, err := system.Run(ctx, t)
 	modules, output, _ := strings.Cut(output, "\n")
-	return Found{Modules: modules, Version: attempt.VersionIn([]byte(output))}, err
+	return Found{Modules: modules, Version: launch.VersionIn([]byte(output))}, err
 }

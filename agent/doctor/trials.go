@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"consort/agent"
-	"consort/agent/attempt"
+	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/shared/siteapi"
@@ -34,7 +34,7 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 
 		output, err := t.runPlain(ctx, has, t.withPackages(site, trialCommand(site)))
 		switch {
-		case errors.Is(err, attempt.ErrNotShared):
+		case errors.Is(err, trial.ErrNotShared):
 			return append(all, ok("trial job", "it was accepted"), problem("work folder", err.Error(),
 				"set work in agent.toml (or --work when you enrol) to a directory that this machine and all "+
 					"compute nodes share"))
@@ -96,7 +96,7 @@ func (t *trials) placed(job agent.Trial) agent.Trial {
 // runPlain runs the smallest job. Many partitions with GPUs accept only jobs that use one.
 func (t *trials) runPlain(ctx context.Context, has siteapi.Capabilities, command []string) (string, error) {
 	output, err := t.run(ctx, agent.Trial{Command: command})
-	if refusal := new(attempt.Refusal); !errors.As(err, &refusal) || refusal.Advice != "" || has.GPUs == 0 {
+	if refusal := new(trial.Refusal); !errors.As(err, &refusal) || refusal.Advice != "" || has.GPUs == 0 {
 		return output, err
 	}
 	output, withGPU := t.run(ctx, agent.Trial{Command: command, Resources: siteapi.Resources{GPUs: 1}})
@@ -178,7 +178,7 @@ func (t *trials) forRule() string {
 
 // problemUnlessWaiting is problem for a check that a busy cluster may prevent. Real jobs would only wait, too.
 func (t *trials) problemUnlessWaiting(check string, err error) Result {
-	if errors.Is(err, attempt.ErrWaiting) {
+	if errors.Is(err, trial.ErrWaiting) {
 		return ok(check, fmt.Sprintf("the trial job was accepted%s, but not checked: %v; repeat with a larger --wait", t.forRule(), err))
 	}
 	return t.problem(check, err)
@@ -186,11 +186,11 @@ func (t *trials) problemUnlessWaiting(check string, err error) Result {
 
 func (t *trials) problem(check string, err error) Result {
 	fix := "to find the cause, submit a similar job by hand as this account"
-	var refusal *attempt.Refusal
+	var refusal *trial.Refusal
 	switch {
 	case errors.As(err, &refusal) && refusal.Advice != "":
 		return problem(check, err.Error()+t.inBrackets(), refusal.Advice)
-	case errors.Is(err, attempt.ErrWaiting):
+	case errors.Is(err, trial.ErrWaiting):
 		fix = "if the queue is long, repeat this check with a larger --wait"
 	}
 	if t.rule > 0 {

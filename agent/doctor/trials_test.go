@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"consort/agent"
-	"consort/agent/attempt"
+	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/shared/siteapi"
 )
 
 func TestLargerTrials(t *testing.T) {
 	cluster := siteapi.Capabilities{Nodes: 2, GPUs: 2, Features: []string{siteapi.FeatureMPI}}
-	refused := &attempt.Refusal{Err: batch.ErrRejected}
+	refused := &trial.Refusal{Err: batch.ErrRejected}
 	failsIf := func(fails func(siteapi.Resources) bool, err error) func(agent.Trial) (string, error) {
 		return func(job agent.Trial) (string, error) {
 			if fails(job.Resources) {
@@ -39,9 +39,9 @@ func TestLargerTrials(t *testing.T) {
 			"trial job,work folder,!two tasks,GPU", "batch.mpi"},
 		{"launcher without PMI", queue{has: cluster, output: "alone\ntask\nalone\ntask\n"},
 			"trial job,work folder,two tasks,GPU", "--mpi=pmix"},
-		{"setting helps", queue{has: cluster, answer: failsIf(hasGPU, &attempt.Refusal{Err: refused, Advice: "add this"})},
+		{"setting helps", queue{has: cluster, answer: failsIf(hasGPU, &trial.Refusal{Err: refused, Advice: "add this"})},
 			"trial job,work folder,two tasks,!GPU", "add this"},
-		{"GPUs are busy", queue{has: cluster, answer: failsIf(hasGPU, attempt.ErrWaiting)},
+		{"GPUs are busy", queue{has: cluster, answer: failsIf(hasGPU, trial.ErrWaiting)},
 			"trial job,work folder,two tasks,GPU", "not checked"},
 		{"only GPU jobs", queue{has: cluster, answer: failsIf(func(r siteapi.Resources) bool { return !hasGPU(r) }, refused)},
 			"trial job,work folder,two tasks,GPU", "refuses jobs without a GPU"},

@@ -5,6 +5,7 @@ package job
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"syscall"
@@ -96,4 +97,12 @@ func (j *Job) WithoutDetails(problem string, err error) error {
 		return fmt.Errorf("%s: %w", problem, number)
 	}
 	return errors.New(problem)
+}
+
+// DeleteSecrets deletes the values of secret parameters after the end of the code.
+func (j *Job) DeleteSecrets() {
+	if err := j.Dir.DeleteSecrets(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		j.Logger.Error("cannot delete the secret parameters of an ended job",
+			"file", j.Dir.MetaFile(jobdir.SecretsFile), "error", err)
+	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/agent"
-	"consort/agent/attempt"
+	"consort/agent/attempt/trial"
 	"consort/agent/environment"
 	"consort/agent/policy"
 	"consort/shared/config"
@@ -117,7 +117,7 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	if tried == nil {
 		return errors.Join(err, os.RemoveAll(job.Dir))
 	}
-	if failure, ok := errors.AsType[*attempt.Failure](err); ok {
+	if failure, ok := errors.AsType[*trial.Failure](err); ok {
 		err = &statusError{exitJobError, fmt.Sprintf("the job failed (class %s): %v", failure.Class, failure), err}
 	}
 	var values []userapi.Value
@@ -197,10 +197,10 @@ func newTryFolder(dir string) (_ string, err error) {
 	return filepath.Abs(dir)
 }
 
-func (a *App) printTried(t *attempt.Tried, values []userapi.Value) error {
+func (a *App) printTried(t *trial.Tried, values []userapi.Value) error {
 	if a.output == jsonFormat {
 		return a.printJSON(struct {
-			*attempt.Tried
+			*trial.Tried
 			Values []userapi.Value `json:"values,omitempty"`
 		}{t, values})
 	}
@@ -219,7 +219,7 @@ func (a *App) printTried(t *attempt.Tried, values []userapi.Value) error {
 }
 
 // outputFacts returns one line for each file of an output, and one for each folder with all its content.
-func outputFacts(outputs []attempt.TriedOutput) (facts [][2]string) {
+func outputFacts(outputs []trial.TriedOutput) (facts [][2]string) {
 	lists := map[string]filelist.List{}
 	for _, o := range outputs {
 		lists[o.Name] = append(lists[o.Name], filelist.Entry{Path: o.Path, Size: o.Size})
@@ -238,7 +238,7 @@ func outputFacts(outputs []attempt.TriedOutput) (facts [][2]string) {
 }
 
 // triedValues reads the values of a trial as a coordinator reads those of a job, and adds the notes to the trial.
-func triedValues(d *definition.Definition, t *attempt.Tried) []returned.Value {
+func triedValues(d *definition.Definition, t *trial.Tried) []returned.Value {
 	var set returned.Set
 	seen := map[string]bool{}
 	for _, o := range t.Outputs {
@@ -254,7 +254,7 @@ func triedValues(d *definition.Definition, t *attempt.Tried) []returned.Value {
 	return set.Values
 }
 
-func readTriedValues(set *returned.Set, d *definition.Definition, o attempt.TriedOutput) error {
+func readTriedValues(set *returned.Set, d *definition.Definition, o trial.TriedOutput) error {
 	if filelist.IsFolder(o.Path) {
 		return errors.New("the output is a folder, but values can be read only from a file")
 	}

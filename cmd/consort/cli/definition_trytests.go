@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/agent"
-	"consort/agent/attempt"
+	"consort/agent/attempt/trial"
 	"consort/shared/definition"
 )
 
@@ -80,7 +80,7 @@ func tryTest(ctx context.Context, job agent.TryJob, test *definition.Test) (trie
 	}
 
 	tried, err := agent.Try(ctx, job)
-	if failure, ok := errors.AsType[*attempt.Failure](err); ok && ctx.Err() == nil {
+	if failure, ok := errors.AsType[*trial.Failure](err); ok && ctx.Err() == nil {
 		result.Outcome, result.Message = definition.Failed, failure.Error()
 		return result, nil
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"consort/agent/attempt"
+	"consort/agent/attempt/trial"
 	"consort/shared/userapi"
 )
 
@@ -241,7 +241,7 @@ func TestFolderWithOneFile(t *testing.T) {
 }
 
 func TestTryPrintsFolderAsOneLine(t *testing.T) {
-	got := outputFacts([]attempt.TriedOutput{
+	got := outputFacts([]trial.TriedOutput{
 		{Name: "ms", Path: "/w/a.ms/"}, {Name: "ms", Path: "/w/a.ms/EMPTY/"},
 		{Name: "ms", Path: "/w/a.ms/x", Size: 3}, {Name: "ms", Path: "/w/a.ms/y", Size: 4},
 		{Name: "ms", Path: "/w/b.ms", Size: 5}, {Name: "log", Path: "/w/a.ms/x", Size: 3},

@@ -1,25 +1,26 @@
-package attempt
+package launch
 
 import (
 	"fmt"
 	"strings"
 
 	"consort/agent/attempt/cause"
+	"consort/agent/attempt/job"
 	"consort/shared/definition"
 	"consort/shared/ids"
 )
 
 // noteAdvice says what to do if a code has failed for lack of software.
-func (a *Attempt) noteAdvice(d *definition.Definition, message string) {
+func noteAdvice(j *job.Job, d *definition.Definition, message string) {
 	switch {
 	case strings.HasPrefix(message, "ModuleNotFoundError"):
-		a.Notes.Add("%s", a.moduleAdvice(d))
-	case cause.LacksTeX(message, a.Dir.EndOfErrors()):
-		a.Notes.Add("%s", a.texAdvice(d))
+		j.Notes.Add("%s", moduleAdvice(j, d))
+	case cause.LacksTeX(message, j.Dir.EndOfErrors()):
+		j.Notes.Add("%s", texAdvice(j, d))
 	}
 }
 
-func (a *Attempt) moduleAdvice(d *definition.Definition) string {
+func moduleAdvice(j *job.Job, d *definition.Definition) string {
 	if d.Script != nil && d.Packages != nil && d.Packages.From != "" {
 		return "add the missing module to the script's dependencies, use your active environment with --packages " +
 			"current, or use the site's software with --packages none"
@@ -27,7 +28,7 @@ func (a *Attempt) moduleAdvice(d *definition.Definition) string {
 	if d.Script != nil {
 		return "a script does not use your machine's environment unless you add --packages current; you can also " +
 			"list its dependencies in environment.yml, requirements.txt or pyproject.toml, or use a site's " +
-			"software with " + a.softwareOptions()
+			"software with " + softwareOptions(j)
 	}
 
 	advice := "a job can import only the modules that come with its code or that its site provides; add the " +
@@ -39,17 +40,17 @@ func (a *Attempt) moduleAdvice(d *definition.Definition) string {
 	return advice
 }
 
-func (a *Attempt) texAdvice(d *definition.Definition) string {
+func texAdvice(j *job.Job, d *definition.Definition) string {
 	remedy := "give the code a container image or site software with TeX Live"
 	if d.Script != nil {
-		remedy = "use an image with TeX Live (--image FILE.sif), or a site's TeX with " + a.softwareOptions()
+		remedy = "use an image with TeX Live (--image FILE.sif), or a site's TeX with " + softwareOptions(j)
 	}
 	return "TeX is missing or incomplete at this site, and conda's texlive-core has no LaTeX; " + remedy +
 		`. Matplotlib needs no TeX with rcParams["text.usetex"] = False`
 }
 
-func (a *Attempt) softwareOptions() string {
-	if ids.IsPersonal(a.rt.Site) {
+func softwareOptions(j *job.Job) string {
+	if ids.IsPersonal(j.Site) {
 		return "--software, --module or --conda"
 	}
 	return "--software"

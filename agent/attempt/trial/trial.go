@@ -1,4 +1,4 @@
-package attempt
+package trial
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
 	"consort/shared/siteapi"
@@ -26,10 +27,10 @@ type Refusal struct {
 }
 
 // Error returns the message of the batch system.
-func (r *Refusal) Error() string { return r.Err.Error() }
+func (f *Refusal) Error() string { return f.Err.Error() }
 
 // Unwrap returns the error of the submit.
-func (r *Refusal) Unwrap() error { return r.Err }
+func (f *Refusal) Unwrap() error { return f.Err }
 
 const (
 	// maxTrialOutput is how many bytes of the output of a trial job are read.
@@ -38,17 +39,17 @@ const (
 	trialCancelTime = 20 * time.Second
 )
 
-// RunTrial runs a job by the steps of Try, and returns its standard output. The tracker of rt must outlive ctx, because
+// Run runs a job by the steps of Try, and returns its standard output. The tracker of the site must outlive ctx, because
 // a job that has not ended by then is cancelled.
-func RunTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) (output string, err error) {
-	a := withoutJournal(rt, lease)
-	defer a.endTrial()
-	if err := a.submitTrial(ctx); err != nil {
+func Run(ctx context.Context, site *job.Services, lease siteapi.Lease) (output string, err error) {
+	r := newRun(site, lease)
+	defer r.close()
+	if err := r.submit(ctx); err != nil {
 		return "", err
 	}
 
-	verdict := a.awaitVerdict(ctx, func(v batch.Verdict) bool { return v.Record.Ended || v.Forgotten })
-	if _, err := batch.ReadStarted(a.Dir.Meta()); err != nil {
+	verdict := r.awaitVerdict(ctx, func(v batch.Verdict) bool { return v.Record.Ended || v.Forgotten })
+	if _, err := batch.ReadStarted(r.Dir.Meta()); err != nil {
 		if err := unstarted(verdict); err != nil {
 			return "", err
 		}
@@ -57,37 +58,30 @@ func RunTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) (output str
 		return "", fmt.Errorf("the trial job did not end in time: %s", describeStatus(verdict.Status))
 	}
 
-	bundle, err := a.Definition(ctx)
+	bundle, err := r.Definition(ctx)
 	if err != nil {
 		return "", err
 	}
-	a.ending(verdict.Record)(&a.data)
-	return string(a.Dir.ReadStart(jobdir.Stdout, maxTrialOutput)), a.failureOf(verdict.Record, bundle.Definition)
+	return string(r.Dir.ReadStart(jobdir.Stdout, maxTrialOutput)), r.Judge(ctx, bundle, r.prepared.Plan, r.ended(verdict.Record))
 }
 
-// OfferTrial is RunTrial up to the answer of the batch system. It cancels a job that was accepted.
-func OfferTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) error {
-	a := withoutJournal(rt, lease)
-	defer a.endTrial()
-	return a.submitTrial(ctx)
+// Offer is Run up to the answer of the batch system. It cancels a job that was accepted.
+func Offer(ctx context.Context, site *job.Services, lease siteapi.Lease) error {
+	r := newRun(site, lease)
+	defer r.close()
+	return r.submit(ctx)
 }
 
-func (a *Attempt) submitTrial(ctx context.Context) error {
-	defer func() { a.workspace().Close() }()
-	prepared, err := a.prepare(ctx)
-	if err != nil {
+func (r *run) submit(ctx context.Context) error {
+	if err := r.prepare(ctx); err != nil {
 		return err
 	}
-	prepared(&a.data)
 
 	busy := ""
-	err = a.batchJob().Submit(ctx, func(reason string) { busy = reason })
+	err := r.batch.Submit(ctx, func(reason string) { busy = reason })
 	switch {
 	case errors.Is(err, batch.ErrRejected):
-		a.mu.Lock()
-		spec := a.batchSpec()
-		a.mu.Unlock()
-		return &Refusal{err, a.rt.Batch.Advise(ctx, spec, err)}
+		return &Refusal{err, r.Batch.Advise(ctx, r.prepared.Plan.Spec(r.onDisk()), err)}
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("the trial job was not accepted in time: %s", cmp.Or(busy, "the batch system does not "+
 			"respond"))
@@ -112,28 +106,4 @@ func unstarted(v batch.Verdict) error {
 
 func describeStatus(s batch.Status) string {
 	return strings.TrimSpace(fmt.Sprintf("it is %s %s", s.State, s.Reason))
-}
-
-// awaitVerdict returns the verdict when it is the wanted one, or when ctx ends.
-func (a *Attempt) awaitVerdict(ctx context.Context, isWanted func(batch.Verdict) bool) batch.Verdict {
-	for {
-		if v := a.batchJob().Verdict(); isWanted(v) || ctx.Err() != nil {
-			return v
-		}
-		select {
-		case <-a.wake:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// endTrial cancels the trial job, if the batch system still has it.
-func (a *Attempt) endTrial() {
-	defer a.leaveBatchJob()
-	if job := a.batchJob(); job.Ref().ID != "" && !job.Verdict().Record.Ended {
-		job.Cancel()
-		ctx, cancel := context.WithTimeout(context.Background(), trialCancelTime)
-		defer cancel()
-		a.awaitVerdict(ctx, func(v batch.Verdict) bool { return v.Record.Ended })
-	}
 }

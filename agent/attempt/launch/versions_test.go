@@ -1,4 +1,4 @@
-package attempt
+package launch
 
 import (
 	"strings"
@@ -57,7 +57,7 @@ func TestVersionCommands(t *testing.T) {
 		{Name: "odd", Report: []string{"A=b"}}, {Name: "empty", Report: []string{""}}, {Name: "awk",
 			Report: []string{"awk", "-W", "version"}},
 	}}
-	names, commands := versionCommands(d, []siteapi.Software{{Name: "known", Version: "1"}})
+	names, commands := VersionCommands(d, []siteapi.Software{{Name: "known", Version: "1"}})
 	if diff := cmp.Diff([]string{"tool", "awk"}, names); diff != "" {
 		t.Error(diff)
 	}
@@ -67,7 +67,7 @@ func TestVersionCommands(t *testing.T) {
 	for range 100 {
 		d.Software = append(d.Software, definition.Software{Name: "more", Report: []string{"true"}})
 	}
-	if names, commands = versionCommands(d, nil); len(names) != maxVersionCommands || len(commands) != maxVersionCommands {
+	if names, commands = VersionCommands(d, nil); len(names) != maxVersionCommands || len(commands) != maxVersionCommands {
 		t.Errorf("%d are asked by %d commands", len(names), len(commands))
 	}
 }

@@ -1,34 +1,53 @@
-package attempt
+package steps
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/job"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
+// admit returns the site's policy for the job, or a Failure if the site must not or cannot run it.
+func (s *Steps) admit(ctx context.Context, d *definition.Definition) (*job.Permission, error) {
+	if err := s.checkDefinitionLimits(d); err != nil {
+		return nil, err
+	}
+	s.Batch.LearnCapacity(ctx) // after a restart, a lease can be there before the first answer
+	site, err := s.Allow(d, &s.Lease)
+	if errors.Is(err, job.ErrUndecided) {
+		return nil, job.Failf(definition.ClassSiteTransient, "site %s: %v", s.Site, err)
+	}
+	if err != nil {
+		return nil, s.PolicyFailure(err)
+	}
+	return &site, s.checkCapabilities(d, &site)
+}
+
 // checkCapabilities returns a Failure if the job needs something that its part of the batch system does not have, or
 // another version of a software. The coordinators know both from the polls, so this is a second check.
-func (a *Attempt) checkCapabilities(d *definition.Definition, p *job.Permission) error {
-	has, class := a.rt.Capabilities(p.Placement), definition.ClassSiteConfig
+func (s *Steps) checkCapabilities(d *definition.Definition, p *job.Permission) error {
+	has, class := s.Capabilities(p.Placement), definition.ClassSiteConfig
 	if own := d.OwnSite(); own.AsWritten || own.QOS != "" || own.Partition != "" && has.NodeCores == 0 {
 		return nil // the batch system decides: a QoS can lift limits, and a partition can be hidden
 	}
-	missing := cmp.Or(MissingCapability(d, &a.Lease, has), wrongVersion(d, p.Software))
+	missing := cmp.Or(MissingCapability(d, &s.Lease, has), wrongVersion(d, p.Software))
 	if missing == "" {
 		return nil
 	}
 
 	// Kinds change when a node is drained, and old coordinators ignore kinds and limits. Another site may take the job.
 	has.Kinds, has.Limits = nil, siteapi.JobLimits{}
-	if cmp.Or(MissingCapability(d, &a.Lease, has), wrongVersion(d, p.Software)) == "" {
+	if cmp.Or(MissingCapability(d, &s.Lease, has), wrongVersion(d, p.Software)) == "" {
 		class = definition.ClassSiteTransient
 	}
-	return job.Failf(class, "site %s cannot run the job: %s", a.rt.Site, missing)
+	return job.Failf(class, "site %s cannot run the job: %s", s.Site, missing)
 }
 
 // wrongVersion returns which software the job needs in another version than the installed one, for people.
@@ -45,8 +64,8 @@ func wrongVersion(d *definition.Definition, installed []siteapi.Software) string
 
 // checkDefinitionLimits returns a Failure if the lease exceeds the maxima of the definition. The coordinators do not
 // allow this to users. So it protects the site from an attacker who controls a coordinator.
-func (a *Attempt) checkDefinitionLimits(d *definition.Definition) error {
-	r, l := a.Lease.Resources, d.Limits
+func (s *Steps) checkDefinitionLimits(d *definition.Definition) error {
+	r, l := s.Lease.Resources, d.Limits
 	for _, c := range []struct {
 		what      string
 		has, most int64
@@ -60,13 +79,13 @@ func (a *Attempt) checkDefinitionLimits(d *definition.Definition) error {
 	} {
 		if c.has > c.most {
 			return job.Failf(definition.ClassSiteConfig, "site %s: the job requests %d %s; the definition allows %d",
-				a.rt.Site, c.has, c.what, c.most)
+				s.Site, c.has, c.what, c.most)
 		}
 	}
 
-	if limit, most := a.runLimit(), d.Duration.Max.Std(); limit <= 0 || limit > most {
+	if limit, most := s.TimeLeft(), d.Duration.Max.Std(); limit <= 0 || limit > most {
 		return job.Failf(definition.ClassSiteConfig, "site %s: the job's time limit is %v; the definition allows %v",
-			a.rt.Site, limit, most)
+			s.Site, limit, most)
 	}
 	return nil
 }
@@ -103,4 +122,9 @@ func describeShortage(s siteapi.Shortage) string {
 		unit += " on one node"
 	}
 	return fmt.Sprintf("the job needs %d %s, and the site has %d", s.Need, strings.TrimSpace(unit+" "+s.Among), s.Limit)
+}
+
+// LeastWallTime returns the wall time that a site must allow for a lease.
+func LeastWallTime(d *definition.Definition, lease *siteapi.Lease) time.Duration {
+	return definition.LeastWallTime(time.Duration(lease.RunLimitSeconds)*time.Second, d.ShortestPart())
 }

@@ -1,4 +1,4 @@
-package attempt
+package launch
 
 import (
 	"regexp"
@@ -22,9 +22,9 @@ const (
 	unknownVersion = "unknown"
 )
 
-// versionCommands returns the commands by which the software of a definition reports its version, with the software's
+// VersionCommands returns the commands by which the software of a definition reports its version, with the software's
 // names. Software whose version is in the site's policy is left out.
-func versionCommands(d *definition.Definition, known []siteapi.Software) (names []string, commands [][]string) {
+func VersionCommands(d *definition.Definition, known []siteapi.Software) (names []string, commands [][]string) {
 	for _, s := range d.Software {
 		byPolicy := slices.ContainsFunc(known, func(k siteapi.Software) bool { return k.Name == s.Name })
 		if byPolicy || batch.CheckCommand(s.Report) != nil || len(names) == maxVersionCommands {
@@ -35,8 +35,8 @@ func versionCommands(d *definition.Definition, known []siteapi.Software) (names 
 	return names, commands
 }
 
-// readVersions returns the versions that the commands of versionCommands reported.
-func readVersions(dir string, asked []string) []siteapi.Software {
+// ReadVersions returns the versions that the commands of VersionCommands reported.
+func ReadVersions(dir string, asked []string) []siteapi.Software {
 	var all []siteapi.Software
 	for i, name := range asked {
 		version := unknownVersion

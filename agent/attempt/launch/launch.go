@@ -1,0 +1,95 @@
+// Package launch turns a prepared workspace into a batch job, and interprets the end of that job. The two kinds are in
+// the packages below: wrapper and jobscript. This package has their interface, the plan that they return, and the steps
+// that they share. None of them knows the attempt or its journal.
+package launch
+
+import (
+	"context"
+	"io"
+	"os"
+	"slices"
+
+	"consort/agent/attempt/workspace"
+	"consort/agent/batch"
+	"consort/agent/batch/slurm"
+	"consort/shared/definition"
+	"consort/shared/ids"
+)
+
+// Launch is one way to start a code, for one attempt. The methods are in the order of their calls. All of them can be
+// repeated, and each call after AwaitTurn may be the first one of a new process.
+type Launch interface {
+	// Admit is called before the workspace is prepared, which can take long.
+	Admit()
+	// Prepare writes the wrapper.
+	Prepare(ctx context.Context, r *workspace.Ready) (Plan, error)
+	// AwaitTurn waits until the job may be submitted without overtaking another one, and returns the plan for that time.
+	AwaitTurn(ctx context.Context, p Plan) (Plan, error)
+
+	// Watch is called at each change of the batch job.
+	Watch(state batch.State)
+	// OpenLog opens the growing jobdir.Stdout or Stderr. The caller closes the file.
+	OpenLog(name string) (*os.File, *io.SectionReader, error)
+
+	// Finish is called at the end of the batch job. Afterwards the logs are in meta/. It returns the completed plan.
+	Finish(ctx context.Context, p Plan, on *workspace.OnDisk, ended *batch.Job, end batch.Record) Plan
+	// Judge returns the Failure that follows from that end, or nil. If the code has run, endOfPart decides first.
+	Judge(b *definition.Bundle, p Plan, e *workspace.Ended, endOfPart func() error) error
+}
+
+// Plan is what a launch asks of the batch system. The attempt stores it in its journal, so the JSON is a released format.
+type Plan struct {
+	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
+	IsBound       bool            `json:"isBound,omitempty"`       // no other site can run the job
+	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
+
+	// These are as in batch.Spec.
+	DataFolders []string `json:"dataFolders,omitempty"`
+	CacheDir    string   `json:"cacheDir,omitempty"`
+	HiddenDir   string   `json:"hiddenDir,omitempty"`
+	Isolate     bool     `json:"isolate,omitempty"`
+	CutNetwork  bool     `json:"cutNetwork,omitempty"`
+	OwnBatchJob bool     `json:"ownBatchJob,omitempty"`
+	NoArray     bool     `json:"noArray,omitempty"`
+
+	// SeedLine replaces the content of HashSeedFile, which spares the file server eight requests.
+	SeedLine string    `json:"seedLine,omitempty"`
+	Slurm    *SlurmJob `json:"slurm,omitempty"` // only for a job script
+}
+
+// SlurmJob describes a job script. The journal lacks most of Script, such as the variables of the login: a restarted agent
+// prepares a job again before it submits it.
+type SlurmJob struct {
+	Script batch.JobScript `json:"script"`
+	Logs   []string        `json:"logs,omitempty"`  // patterns of --output and --error, absolute
+	Input  string          `json:"input,omitempty"` // likewise
+
+	SharesCopy bool `json:"sharesCopy,omitempty"` // a job that the script has submitted works in its copy
+}
+
+// SharesCopy reports whether a batch job that the code has submitted works in the attempt's directory.
+func (p *Plan) SharesCopy() bool { return p.Slurm != nil && p.Slurm.SharesCopy }
+
+// KeepsOrder reports whether no later job may overtake this one.
+func (p *Plan) KeepsOrder() bool { return p.Slurm != nil && slurm.IsSingleton(&p.Slurm.Script) }
+
+// HasSiteOptions reports whether the site has chosen the options of the batch job, so that a refusal is about the site.
+func (p *Plan) HasSiteOptions() bool { return p.Slurm == nil }
+
+// Spec describes the job to the batch system. Before the preparation, it describes only what the lease asks for.
+func (p *Plan) Spec(on *workspace.OnDisk) batch.Spec {
+	l, dir := &on.Lease, on.Dir
+	spec := batch.Spec{
+		Name: ids.BatchName(l.Job, l.Epoch), Job: l.Job, Epoch: l.Epoch, Owner: l.Owner,
+		Dir: dir.Meta(), WorkDir: dir.Work(), TmpDir: dir.Tmp(), ReadOnlyDir: dir.Own(), Wrapper: dir.MetaFile(batch.WrapperFile),
+		Resources: l.Resources, RunLimit: max(0, on.RunLimit()), HasCheckpoint: on.Part.Limit > 0, Notice: on.Part.Notice,
+		Placement: p.Placement, DataFolders: p.DataFolders, CacheDir: p.CacheDir, HiddenDir: p.HiddenDir,
+		Isolate: p.Isolate, CutNetwork: p.CutNetwork, OwnBatchJob: p.OwnBatchJob, NoArray: p.NoArray,
+		Row:    batch.Row{Sweep: l.Sweep, Name: l.Row, Created: l.Created},
+		NoLane: !slices.Contains(l.RetryClasses, definition.ClassPreempted), // a job that outgrows a lane is repeated so
+	}
+	if p.Slurm != nil {
+		spec.JobScript = &p.Slurm.Script
+	}
+	return spec
+}

@@ -1,0 +1,212 @@
+// Package steps has the work of an attempt that needs no journal: it admits a job, prepares it, and judges its result.
+// It chooses the workspace and the launch, and is the only package that knows their kinds. Package attempt adds the
+// stages around these steps, and package trial runs them straight through.
+package steps
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"consort/agent/attempt/inputs"
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/launch"
+	"consort/agent/attempt/launch/jobscript"
+	"consort/agent/attempt/launch/wrapper"
+	"consort/agent/attempt/workspace"
+	"consort/agent/attempt/workspace/ownerdir"
+	"consort/agent/attempt/workspace/project"
+	"consort/agent/attempt/workspace/published"
+	"consort/agent/batch"
+	"consort/shared/definition"
+	"consort/shared/lazyregexp"
+	"consort/shared/siteapi"
+)
+
+// Steps are the steps of one attempt.
+type Steps struct {
+	*job.Job
+	Inputs *inputs.Stager
+
+	turn   *launch.Turn
+	chosen atomic.Pointer[kinds]
+}
+
+type kinds struct {
+	workspace workspace.Workspace
+	launch    launch.Launch
+}
+
+// New returns the steps of a job that has a place in the site's order of submits.
+func New(j *job.Job, turn *launch.Turn) *Steps {
+	return &Steps{Job: j, Inputs: &inputs.Stager{Job: j}, turn: turn}
+}
+
+func (s *Steps) newKinds(isScript, isInPlace, isJobScript bool) *kinds {
+	k := &kinds{published.New(s.Inputs), &wrapper.Launch{Job: s.Job, Turn: s.turn}}
+	if isInPlace {
+		k.workspace = ownerdir.New(s.Inputs)
+	} else if isScript {
+		k.workspace = project.New(s.Inputs)
+	}
+	if isJobScript {
+		k.launch = &jobscript.Launch{Job: s.Job, Turn: s.turn}
+	}
+	return k
+}
+
+// Load returns the definition, and chooses workspace and launch by it, unless they are chosen.
+func (s *Steps) Load(ctx context.Context) (*definition.Bundle, error) {
+	b, err := s.Definition(ctx)
+	if err == nil && s.chosen.Load() == nil {
+		d := b.Definition
+		s.chosen.CompareAndSwap(nil, s.newKinds(d.Script != nil, d.OwnSite().InPlace != nil, d.IsLeftToSlurm()))
+	}
+	return b, err
+}
+
+// Resume chooses by what an earlier process has prepared: a script must be able to end while its definition cannot be
+// fetched. Without a Nest, the job can also be the script of an older agent, so that choice is left to Load.
+func (s *Steps) Resume(p workspace.Prepared, plan launch.Plan) {
+	if p.Nest != "" {
+		s.chosen.CompareAndSwap(nil, s.newKinds(true, p.Start != nil, plan.Slurm != nil))
+	}
+}
+
+// kinds returns the choice. Until there is one, it returns the kinds that have nothing to do without a definition.
+func (s *Steps) kinds() *kinds {
+	if k := s.chosen.Load(); k != nil {
+		return k
+	}
+	return s.newKinds(false, false, false)
+}
+
+// Workspace returns the job's workspace.
+func (s *Steps) Workspace() workspace.Workspace { return s.kinds().workspace }
+
+// Launch returns the job's launch.
+func (s *Steps) Launch() launch.Launch { return s.kinds().launch }
+
+// Close releases the job's open files, and its claims on the cache.
+func (s *Steps) Close() {
+	s.Workspace().Close()
+	s.Inputs.Release()
+}
+
+// Prepared is a job that can be submitted.
+type Prepared struct {
+	Workspace workspace.Prepared
+	Plan      launch.Plan
+	Facts     siteapi.Facts // only those of the preparation
+}
+
+// Prepare writes everything that the job needs to the attempt's directory. It can be repeated; earlier is the result of
+// the last call, or zero. It calls admitted as soon as the site's policy has said where the job will wait.
+func (s *Steps) Prepare(
+	ctx context.Context, earlier workspace.Prepared, admitted func(where batch.Placement, isBound bool),
+) (p Prepared, err error) {
+	s.Inputs.Begin()
+	defer func() {
+		if err != nil {
+			s.Inputs.Release()
+		}
+	}()
+
+	b, err := s.Load(ctx)
+	if err != nil {
+		return p, err
+	}
+	s.Launch().Admit()
+	site, err := s.admit(ctx, b.Definition)
+	if err != nil {
+		return p, err
+	}
+	admitted(site.Placement, b.Definition.OwnSite().Name != "")
+
+	ready, err := s.Workspace().Prepare(ctx, b, site, earlier)
+	if err != nil {
+		return p, err
+	}
+	if p.Plan, err = s.Launch().Prepare(ctx, ready); err != nil {
+		return p, err
+	}
+	if p.Workspace, err = s.Workspace().Seal(ctx, ready); err != nil {
+		return p, err
+	}
+
+	s.Inputs.End()
+	p.Facts = ready.Facts
+	p.Facts.Staged = time.Now().UTC()
+	return p, nil
+}
+
+// CheckResult returns the outputs of an ended job, or why it has failed: by how it ended, and then by its outputs.
+func (s *Steps) CheckResult(ctx context.Context, p launch.Plan, e *workspace.Ended) (_ []job.Output, err error) {
+	defer func() {
+		err = launch.ExcuseLane(e, err)
+		s.clearCacheAfterRun(err)
+	}()
+
+	b, err := s.Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := e.NoteChanges(ctx); err != nil {
+		return nil, err
+	}
+	if err := e.CheckPackages(s.Judge(ctx, b, p, e)); err != nil {
+		return nil, err
+	}
+
+	found, err := s.Workspace().Collect(ctx, b, e)
+	if err != nil {
+		return nil, err
+	}
+	return e.Whole(found)
+}
+
+// Judge returns the Failure that follows from the end of the job, or nil.
+func (s *Steps) Judge(ctx context.Context, b *definition.Bundle, p launch.Plan, e *workspace.Ended) error {
+	return s.Launch().Judge(b, p, e, func() error {
+		if b.Definition.Checkpoint == nil || e.EndedByAgent != nil {
+			return nil
+		}
+		return s.Checkpointer().EndOfPart(ctx, b, e)
+	})
+}
+
+// Collect returns the outputs that exist, however the job has ended.
+func (s *Steps) Collect(ctx context.Context, e *workspace.Ended) (workspace.Collected, error) {
+	b, err := s.Load(ctx)
+	if err != nil {
+		return workspace.Collected{}, err
+	}
+	return s.Workspace().Collect(ctx, b, e)
+}
+
+// Checkpointer returns the workspace of a job with checkpoints. No definition can ask for them in another workspace.
+func (s *Steps) Checkpointer() workspace.Checkpointer { return s.Workspace().(workspace.Checkpointer) }
+
+var (
+	saysDiskFull  = lazyregexp.New(`(?i)no space left on device`)
+	saysQuotaFull = lazyregexp.New(`(?i)disk quota exceeded`)
+)
+
+// clearCacheAfterRun makes room for a repetition if the code has met a full disk or quota. The words about a full disk
+// are not enough, because they can mean another one, such as /tmp of the compute node.
+func (s *Steps) clearCacheAfterRun(failure error) {
+	if failure == nil || !s.Cache.SharesDisk(s.WorkFolder) {
+		return
+	}
+	said := append(s.Dir.EndOfErrors(), failure.Error()...)
+	writeErr := s.Dir.Write(s.Dir.OwnFile("room"), make([]byte, 64<<10))
+	isQuota := saysQuotaFull.Match(said) || errors.Is(writeErr, unix.EDQUOT)
+	isFull := isQuota || job.IsDiskFull(writeErr) || saysDiskFull.Match(said) && s.Cache.IsTight()
+	if isFull && s.Cache.Clear(isQuota) {
+		s.Notes.Add("a disk or quota was full, so the site has emptied its input cache; there may be enough space for " +
+			"the job now")
+	}
+}
