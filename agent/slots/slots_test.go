@@ -212,7 +212,9 @@ func TestAwait(t *testing.T) {
 		}
 
 		time.AfterFunc(time.Minute, func() {
+			s.mu.Lock()
 			s.short[first.ref] = batch.ShortJob{}
+			s.mu.Unlock()
 			s.Update()
 		})
 		err := next.Await(t.Context())
