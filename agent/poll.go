@@ -254,7 +254,7 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 	}
 	for _, ref := range answer.Watch {
 		if at := a.findAttempt(ref); at != nil {
-			at.Watch()
+			at.Live.Watch()
 		}
 	}
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"consort/agent/attempt"
+	"consort/agent/attempt/live"
 	"consort/shared/siteapi"
 )
 
@@ -38,13 +38,13 @@ func (a *Agent) lookAtJob(ctx context.Context, q siteapi.JobQuestion) (siteapi.J
 	at := a.findAttempt(q.Attempt)
 	switch {
 	case at == nil:
-		return siteapi.JobAnswer{}, attempt.ErrNotRunning
+		return siteapi.JobAnswer{}, live.ErrNotRunning
 	case q.About == siteapi.AboutUse:
 		return at.CurrentUse(ctx)
 	case a.cfg.HideRunningFiles:
 		return siteapi.JobAnswer{Problem: "the site's administrator has turned off access to the files of running jobs"}, nil
 	case q.About == siteapi.AboutSnapshot:
-		return at.SendSnapshot(ctx, q)
+		return at.Live.SendSnapshot(ctx, q)
 	}
-	return at.ListWritten(ctx, q)
+	return at.Live.ListWritten(ctx, q)
 }

@@ -41,8 +41,10 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/launch"
+	"consort/agent/attempt/live"
 	"consort/agent/attempt/steps"
 	"consort/agent/attempt/upload"
+	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/client"
@@ -72,7 +74,8 @@ const (
 // Attempt is one attempt. Run runs it; the other methods may be called at any time.
 type Attempt struct {
 	*job.Job
-	rt *Runtime
+	Live *live.View
+	rt   *Runtime
 
 	mu       sync.Mutex
 	entry    journal.Entry
@@ -81,7 +84,6 @@ type Attempt struct {
 	repeat   bool                    // the coordinators do not have the end that was reported
 	endStep  context.CancelCauseFunc // ends the current step
 	job      *batch.Job              // nil: it is not followed
-	watching bool
 	steps    *steps.Steps
 	turn     *launch.Turn
 	uploader *upload.Uploader
@@ -90,8 +92,6 @@ type Attempt struct {
 	moveReason   string // of that recall, if it is a move; guarded by mu
 	returnReason string // of a recall that the site has begun itself; guarded by mu
 	queue        queueFacts
-
-	search lastSearch
 
 	waits waits
 
@@ -109,7 +109,6 @@ type Attempt struct {
 	resends         int  // see upload.MaxResends
 
 	wake      chan struct{} // a value after a change of the batch job, or a new order
-	watched   chan struct{} // a value when a user follows the logs
 	confirmed chan struct{} // closed when the coordinators have confirmed the lease
 }
 
@@ -150,7 +149,7 @@ func Accept(rt *Runtime, lease siteapi.Lease) (*Attempt, error) {
 func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	a := &Attempt{
 		Job: &job.Job{Services: &rt.Services, Notes: new(job.Notes)}, rt: rt, entry: entry, recovered: true,
-		wake: make(chan struct{}, 1), watched: make(chan struct{}, 1), confirmed: make(chan struct{}),
+		wake: make(chan struct{}, 1), confirmed: make(chan struct{}),
 	}
 
 	if err := json.Unmarshal(entry.Lease, &a.Lease); err != nil {
@@ -171,6 +170,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	a.Notes.Limit(entry.Stage == journal.Leased)
 	a.turn = rt.order.Join(a.Lease.Created)
 	a.steps = steps.New(a.Job, a.turn)
+	a.Live = live.New(a.steps, func() (*workspace.OnDisk, bool) { return a.onDisk(), a.stage() == journal.Running })
 	a.uploader = &upload.Uploader{Job: a.Job, Node: a.uploadNode, SaveNode: a.setUploadNode}
 	if entry.Stage != journal.Leased {
 		a.uploader.Resume()
@@ -201,7 +201,7 @@ func (a *Attempt) Info() siteapi.AttemptInfo {
 
 	info := siteapi.AttemptInfo{
 		Job: a.Lease.Job, Epoch: a.Lease.Epoch, Stage: string(a.entry.Stage),
-		Cancelling: a.order != orderNone || a.entry.Stage == journal.Cancelling, Watching: a.watching,
+		Cancelling: a.order != orderNone || a.entry.Stage == journal.Cancelling, Watching: a.Live.IsWatching(),
 		Done: isReported(a.entry.Stage), Recallable: a.isRecallable(),
 	}
 

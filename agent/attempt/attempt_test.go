@@ -191,27 +191,6 @@ func TestHostileFiles(t *testing.T) {
 	if got := a.ended().ExitMessage(1, &definition.Definition{}); got != noWords {
 		t.Errorf("got %q", got)
 	}
-	if chunk, _, err := a.readChunk(jobdir.Stdout, 0); err != nil || len(chunk) != 0 {
-		t.Errorf("a pipe as a live log: %q, %v", chunk, err)
-	}
-}
-
-func TestReadChunk(t *testing.T) {
-	a := newAttempt(t)
-	if chunk, at, err := a.readChunk(jobdir.Stdout, -1); len(chunk) != 0 || at != 0 || err != nil {
-		t.Errorf("no file: %q %d %v", chunk, at, err)
-	}
-	write(t, a.Dir.MetaFile(jobdir.Stdout), strings.Repeat("x", liveHistory+10))
-	chunk, at, err := a.readChunk(jobdir.Stdout, -1)
-	if len(chunk) != siteapi.MaxLiveChunk || at != 10 || err != nil {
-		t.Errorf("first look: %d bytes at %d, %v", len(chunk), at, err)
-	}
-	if chunk, at, err = a.readChunk(jobdir.Stdout, liveHistory); len(chunk) != 10 || at != liveHistory || err != nil {
-		t.Errorf("next: %d bytes at %d, %v", len(chunk), at, err)
-	}
-	if chunk, at, err = a.readChunk(jobdir.Stdout, 1<<40); at != 10 || err != nil {
-		t.Errorf("beyond the end: %d bytes at %d, %v", len(chunk), at, err)
-	}
 }
 
 func TestShortArgv(t *testing.T) {

@@ -3,13 +3,16 @@ package attempt
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"consort/agent/attempt/launch"
+	"consort/agent/attempt/live"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/failpoint"
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 // batchJob returns the attempt's job in the batch system. The first call begins to follow the job.
@@ -47,11 +50,11 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	reports := a.startReports(ctx)
 	defer reports.stop()
 
-	logs := a.newLiveLogs(ctx)
-	defer logs.stop()
-
-	progress := progressSender{a: a}
-	defer progress.stop()
+	var background sync.WaitGroup
+	defer background.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	sendProgress := sync.OnceFunc(func() { background.Go(func() { a.Live.SendProgress(ctx) }) })
 
 	job := a.batchJob()
 	job.MarkSubmitted()
@@ -80,11 +83,13 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		if err := a.reportStatus(seen.Status, reports); err != nil {
 			return err
 		}
-		progress.startIfRunning(ctx)
+		if a.stage() == journal.Running {
+			sendProgress()
+		}
 		select {
 		case <-a.wake:
-		case <-a.watched:
-			logs.start()
+		case <-a.Live.Watched():
+			a.Live.SendLogs(ctx, &background)
 		case <-downtimeCheck:
 			if a.stage() != journal.Running { // before, NFS would remember that the files are missing
 				continue
@@ -193,4 +198,15 @@ func (a *Attempt) addUsage(ctx context.Context) {
 		complete.WallSeconds = measured.Ran.Seconds()
 	}
 	a.data.Facts.Usage = &complete
+}
+
+// CurrentUse answers siteapi.AboutUse.
+func (a *Attempt) CurrentUse(ctx context.Context) (siteapi.JobAnswer, error) {
+	a.mu.Lock()
+	job := a.job
+	a.mu.Unlock()
+	if job == nil || a.stage() != journal.Running {
+		return siteapi.JobAnswer{}, live.ErrNotRunning
+	}
+	return siteapi.JobAnswer{Use: job.CurrentUse(ctx)}, nil
 }

@@ -1,4 +1,4 @@
-package attempt
+package live
 
 import (
 	"context"
@@ -9,11 +9,8 @@ import (
 	"time"
 
 	"consort/agent/attempt/workspace"
-	"consort/agent/journal"
 	"consort/shared/siteapi"
 )
-
-// This file finds what a job has written while it still runs. It changes nothing, and reads no file's content.
 
 // ErrNotRunning is the answer to a question about an attempt whose code does not run.
 var ErrNotRunning = errors.New("the code has just ended, and its files are being uploaded to the server")
@@ -36,20 +33,9 @@ func (s *lastSearch) forget() {
 	s.files = nil
 }
 
-// CurrentUse answers siteapi.AboutUse.
-func (a *Attempt) CurrentUse(ctx context.Context) (siteapi.JobAnswer, error) {
-	a.mu.Lock()
-	job := a.job
-	a.mu.Unlock()
-	if job == nil || a.stage() != journal.Running {
-		return siteapi.JobAnswer{}, ErrNotRunning
-	}
-	return siteapi.JobAnswer{Use: job.CurrentUse(ctx)}, nil
-}
-
 // ListWritten answers siteapi.AboutFiles.
-func (a *Attempt) ListWritten(ctx context.Context, q siteapi.JobQuestion) (answer siteapi.JobAnswer, _ error) {
-	files, err := a.visibleFiles(ctx, q)
+func (v *View) ListWritten(ctx context.Context, q siteapi.JobQuestion) (answer siteapi.JobAnswer, _ error) {
+	files, err := v.visibleFiles(ctx, q)
 	for _, f := range files {
 		switch {
 		case q.Path != "" && q.Path != "." && !strings.HasPrefix(f.Path, q.Path+"/"):
@@ -63,27 +49,28 @@ func (a *Attempt) ListWritten(ctx context.Context, q siteapi.JobQuestion) (answe
 }
 
 // visibleFiles returns the files that a question may see, the newest first.
-func (a *Attempt) visibleFiles(ctx context.Context, q siteapi.JobQuestion) ([]workspace.WrittenFile, error) {
-	last := &a.search
+func (v *View) visibleFiles(ctx context.Context, q siteapi.JobQuestion) ([]workspace.WrittenFile, error) {
+	last := &v.search
 	last.mu.Lock()
 	defer last.mu.Unlock()
-	if !last.isValid && a.stage() == journal.Running {
+	if !last.isValid && v.isRunning() {
 		began := time.Now()
-		last.files, last.err = a.searchWritten(ctx)
+		last.files, last.err = v.searchWritten(ctx)
 		last.isValid = true
 		time.AfterFunc(min(searchPause*time.Since(began), 5*time.Minute), last.forget)
 	}
-	if a.stage() != journal.Running { // from then on, the agent itself puts files there, such as the home archive
+	if !v.isRunning() { // from then on, the agent itself puts files there, such as the home archive
 		return nil, ErrNotRunning
 	}
 	isHidden := func(f workspace.WrittenFile) bool { return f.Stays && q.WithoutStaying }
 	return slices.DeleteFunc(slices.Clone(last.files), isHidden), last.err
 }
 
-func (a *Attempt) searchWritten(ctx context.Context) ([]workspace.WrittenFile, error) {
-	b, err := a.steps.Load(ctx)
+func (v *View) searchWritten(ctx context.Context) ([]workspace.WrittenFile, error) {
+	b, err := v.Load(ctx)
 	if err != nil {
-		return nil, a.WithoutDetails("cannot load the job's definition", err)
+		return nil, v.WithoutDetails("cannot load the job's definition", err)
 	}
-	return a.steps.Workspace().Written(ctx, b, a.onDisk())
+	on, _ := v.state()
+	return v.Workspace().Written(ctx, b, on)
 }

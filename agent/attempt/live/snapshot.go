@@ -1,4 +1,4 @@
-package attempt
+package live
 
 import (
 	"context"
@@ -14,7 +14,6 @@ import (
 
 	"consort/agent/attempt/workspace"
 	"consort/agent/jobfile"
-	"consort/agent/journal"
 	"consort/agent/staging"
 	"consort/shared/filestamp"
 	"consort/shared/retry"
@@ -36,14 +35,14 @@ var (
 )
 
 // SendSnapshot answers siteapi.AboutSnapshot.
-func (a *Attempt) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (siteapi.JobAnswer, error) {
-	files, err := a.visibleFiles(ctx, q)
+func (v *View) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (siteapi.JobAnswer, error) {
+	files, err := v.visibleFiles(ctx, q)
 	i := slices.IndexFunc(files, func(f workspace.WrittenFile) bool { return f.Path == q.Path })
 	if i < 0 {
 		return siteapi.JobAnswer{}, err
 	}
 
-	s := &snapshot{Attempt: a, file: files[i], maxBytes: min(q.MaxBytes, siteapi.MaxSnapshot)}
+	s := &snapshot{View: v, file: files[i], maxBytes: min(q.MaxBytes, siteapi.MaxSnapshot)}
 	var sent *siteapi.SentSnapshot
 	if q.Upload == 0 {
 		err = s.withFile(func(*os.File) error { return nil })
@@ -61,7 +60,7 @@ func (a *Attempt) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (site
 	case errors.Is(err, staging.ErrOverLimit):
 		return siteapi.JobAnswer{}, errors.New("the server has no free space for the snapshot")
 	}
-	return siteapi.JobAnswer{}, a.WithoutDetails("cannot send a snapshot", err)
+	return siteapi.JobAnswer{}, v.WithoutDetails("cannot send a snapshot", err)
 }
 
 var (
@@ -73,7 +72,7 @@ var (
 
 // snapshot copies a file quickly, so that the job's writes cannot disturb the slower transfer.
 type snapshot struct {
-	*Attempt
+	*View
 	file     workspace.WrittenFile // as it was when it was last opened
 	maxBytes int64
 }
@@ -103,7 +102,7 @@ func (s *snapshot) send(ctx context.Context, upload uint64) (*siteapi.SentSnapsh
 		}
 	}
 
-	pushed, err := s.rt.Pusher.Push(ctx, staging.Upload{
+	pushed, err := s.Pusher.Push(ctx, staging.Upload{
 		Job: s.Lease.Job, Epoch: upload, Reached: func(node string) { sent.Node = node },
 		Files: []staging.File{{Unnamed: copied, Remote: siteapi.SnapshotName, Size: s.file.Size}},
 	})
@@ -159,18 +158,18 @@ func (s *snapshot) copyTo(ctx context.Context, to *os.File) (hasChanged bool, _ 
 
 // withFile opens the job's file. What use reads does not count as a read by the job.
 func (s *snapshot) withFile(use func(*os.File) error) error {
-	return s.steps.Workspace().Peek(s.file, s.open, use)
+	return s.Workspace().Peek(s.file, s.open, use)
 }
 
 func (s *snapshot) open() (*os.File, error) {
 	f, info, err := jobfile.OpenWithoutLinks(string(s.Dir), filepath.Join(s.Dir.Work(), s.file.Local))
-	mostOutput := s.onDisk().MaxOutput
+	on, isRunning := s.state()
 	switch {
-	case s.stage() != journal.Running:
+	case !isRunning:
 		err = ErrNotRunning
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, jobfile.ErrIrregular):
 		err = errVanished
-	case err == nil && mostOutput > 0 && info.Size() > mostOutput:
+	case err == nil && on.MaxOutput > 0 && info.Size() > on.MaxOutput:
 		err = errOverPolicy
 	}
 	if err != nil {

@@ -1,4 +1,4 @@
-package attempt
+package live
 
 import (
 	"bytes"
@@ -7,7 +7,6 @@ import (
 
 	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
-	"consort/agent/journal"
 	"consort/shared/progress"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
@@ -25,62 +24,34 @@ const (
 	progressRepeat = time.Minute
 )
 
-// progressSender sends what the code writes into its progress file.
-type progressSender struct {
-	a      *Attempt
-	cancel context.CancelFunc // nil before the code runs
-	done   chan struct{}
-}
-
-// startIfRunning begins to read the file once the code runs.
-func (s *progressSender) startIfRunning(ctx context.Context) {
-	if s.cancel != nil || s.a.stage() != journal.Running {
-		return
-	}
-	ctx, s.cancel = context.WithCancel(ctx)
-	s.done = make(chan struct{})
-	go func() {
-		defer close(s.done)
-		s.run(ctx)
-	}()
-}
-
-func (s *progressSender) stop() {
-	if s.cancel != nil {
-		s.cancel()
-		<-s.done
-	}
-}
-
-func (s *progressSender) run(ctx context.Context) {
+// SendProgress sends what the running code writes into its progress file, until ctx ends.
+func (v *View) SendProgress(ctx context.Context) {
 	var last, sent progress.Report
 	var sentAt time.Time
 	var failed bool
-	for began := time.Now(); retry.Sleep(ctx, s.pause(time.Since(began), !last.IsZero())) == nil; {
+	for began := time.Now(); retry.Sleep(ctx, v.pause(time.Since(began), !last.IsZero())) == nil; {
 		// Most codes have no such file. The Tracker refreshes the folder when the wrapper announces it.
-		if last.IsZero() && jobfile.IsMissingCached(s.a.Dir.MetaFile(jobdir.ProgressFile)) {
+		if last.IsZero() && jobfile.IsMissingCached(v.Dir.MetaFile(jobdir.ProgressFile)) {
 			continue
 		}
-		if report := readProgress(s.a.Dir); !report.IsZero() { // the file is empty while the code rewrites it
+		if report := readProgress(v.Dir); !report.IsZero() { // the file is empty while the code rewrites it
 			last = report
 		}
 		if last.IsZero() || (failed || last.Equal(sent)) && time.Since(sentAt) < progressRepeat {
 			continue
 		}
 
-		err := s.a.rt.Client.Progress(ctx, s.a.Ref(), siteapi.ProgressRequest(last))
+		err := v.Client.Progress(ctx, v.Ref(), siteapi.ProgressRequest(last))
 		if err != nil { // coordinators of an older version refuse each report
-			s.a.Logger.Debug("cannot report the code's progress", "error", err)
+			v.Logger.Debug("cannot report the code's progress", "error", err)
 		}
 		sent, sentAt, failed = last, time.Now(), err != nil
 	}
 }
 
 // pause returns the time until the next reading. It is short while a user follows a code that reports.
-func (s *progressSender) pause(ran time.Duration, reports bool) time.Duration {
-	s.a.mu.Lock()
-	defer s.a.mu.Unlock()
-	if reports && s.a.watching {
+func (v *View) pause(ran time.Duration, reports bool) time.Duration {
+	if reports && v.IsWatching() {
 		return shortestProgressPause
 	}
 	return min(max(ran/10, shortestProgressPause), longestProgressPause)
