@@ -44,7 +44,7 @@ func newAttempt(t *testing.T) *Attempt {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Dir.Create(); err != nil {
+	if err := a.job.Dir.Create(); err != nil {
 		t.Fatal(err)
 	}
 	return a
@@ -166,15 +166,15 @@ func TestRemoveFolder(t *testing.T) {
 // TestCreateFolderKeepsStartedFile: after a new preparation, the wrapper still does not start the code a second time.
 func TestCreateFolderKeepsStartedFile(t *testing.T) {
 	a := newAttempt(t)
-	write(t, a.Dir.MetaFile(batch.StartedFile), "x")
-	write(t, filepath.Join(a.Dir.Work(), "old"), "x")
-	if err := a.Dir.Create(); err != nil {
+	write(t, a.job.Dir.MetaFile(batch.StartedFile), "x")
+	write(t, filepath.Join(a.job.Dir.Work(), "old"), "x")
+	if err := a.job.Dir.Create(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(a.Dir.MetaFile(batch.StartedFile)); err != nil {
+	if _, err := os.Stat(a.job.Dir.MetaFile(batch.StartedFile)); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Stat(filepath.Join(a.Dir.Work(), "old")); err == nil {
+	if _, err := os.Stat(filepath.Join(a.job.Dir.Work(), "old")); err == nil {
 		t.Error("the working directory was not emptied")
 	}
 }
@@ -184,8 +184,8 @@ func TestHostileFiles(t *testing.T) {
 	a := newAttempt(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	write(t, secret, "secret")
-	if err := errors.Join(os.Symlink(secret, a.Dir.MetaFile(jobdir.Stderr)),
-		syscall.Mkfifo(a.Dir.MetaFile(jobdir.Stdout), 0o600), os.MkdirAll(a.Dir.MetaFile(jobdir.ErrorFile), 0o700)); err != nil {
+	if err := errors.Join(os.Symlink(secret, a.job.Dir.MetaFile(jobdir.Stderr)),
+		syscall.Mkfifo(a.job.Dir.MetaFile(jobdir.Stdout), 0o600), os.MkdirAll(a.job.Dir.MetaFile(jobdir.ErrorFile), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	if got := a.ended().ExitMessage(1, &definition.Definition{}); got != noWords {
@@ -194,9 +194,7 @@ func TestHostileFiles(t *testing.T) {
 }
 
 func TestShortArgv(t *testing.T) {
-	a := newAttempt(t)
-	a.data.Argv = []string{"code", strings.Repeat("x", maxArgv), "y"}
-	if got := a.shortArgv(); len(got) != 2 || got[0] != "code" || got[1] != "…" {
+	if got := shortArgv([]string{"code", strings.Repeat("x", maxArgv), "y"}); len(got) != 2 || got[0] != "code" || got[1] != "…" {
 		t.Errorf("got %d arguments", len(got))
 	}
 }
@@ -211,8 +209,8 @@ func TestLostManifest(t *testing.T) {
 		}
 		t.Cleanup(func() { j.Close() })
 		a.rt.Journal = j
-		write(t, a.Dir.OwnFile(jobdir.ManifestFile), left)
-		if err := a.sendManifestThenCommit(t.Context()); err != nil || a.stage() != journal.Uploading {
+		write(t, a.job.Dir.OwnFile(jobdir.ManifestFile), left)
+		if err := a.prepareCommit(t.Context()); err != nil || a.stage() != journal.Uploading {
 			t.Errorf("%q: stage %s, %v", left, a.stage(), err)
 		}
 	}
@@ -227,8 +225,8 @@ func FuzzRecover(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if filepath.Dir(string(a.Dir)) != rt.WorkFolder {
-			t.Errorf("the attempt's directory is %s", a.Dir)
+		if filepath.Dir(string(a.job.Dir)) != rt.WorkFolder {
+			t.Errorf("the attempt's directory is %s", a.job.Dir)
 		}
 		_ = a.Info()
 		_ = rt.Slots.Free()
@@ -250,8 +248,8 @@ func TestStuckJobHasNoSlot(t *testing.T) {
 		{journal.Submitted, batch.Queued, true}, {journal.Submitted, batch.Stuck, false},
 		{journal.Submitted, batch.Queued, false}, {journal.Running, batch.Running, true},
 	} {
-		a.entry.Stage = c.stage
-		a.Slot.Advance(slotPhase(c.stage, &a.data))
+		a.amend(func(r *record) { r.Stage = c.stage })
+		a.job.Slot.Advance(slotPhase(a.record()))
 		offers = 0
 		if err := a.reportStatus(batch.Status{State: c.state}, reports); err != nil {
 			t.Fatal(err)
@@ -260,7 +258,7 @@ func TestStuckJobHasNoSlot(t *testing.T) {
 		if i == 1 {
 			want = 1
 		}
-		if got := a.Slot.State().IsHeld; got != c.occupies || offers != want {
+		if got := a.job.Slot.State().IsHeld; got != c.occupies || offers != want {
 			t.Errorf("step %d: it occupies a slot: %v, after %d offers; want %v, %d", i, got, offers, c.occupies, want)
 		}
 		if reason := reports.lastGiven.Facts.Reason; strings.Contains(reason, "another site") != (c.state == batch.Stuck) {
@@ -281,16 +279,17 @@ func fourSlots() *slots.Table {
 func TestShrunkSlotAfterRestart(t *testing.T) {
 	for isShrunk, want := range map[bool]int{false: 0, true: 3} {
 		a := newAttempt(t)
-		a.entry.Lease = []byte(`{"job":"` + jobID + `","epoch":1,"resources":{"cores":4}}`)
+		a.leaseText = []byte(`{"job":"` + jobID + `","epoch":1,"resources":{"cores":4}}`)
 		if isShrunk {
-			a.Slot.Shrink()
+			a.job.Slot.Shrink()
 		}
-		if err := a.save(journal.Submitted, func(journal.Entry) error { return nil }, nil); err != nil {
+		var entry journal.Entry
+		if err := a.save(journal.Submitted, func(e journal.Entry) error { entry = e; return nil }, nil); err != nil {
 			t.Fatal(err)
 		}
 
 		a.rt.Slots = fourSlots()
-		if _, err := FromEntry(a.rt, a.entry); err != nil {
+		if _, err := FromEntry(a.rt, entry); err != nil {
 			t.Fatal(err)
 		}
 		if got := a.rt.Slots.Free().Cores; got != want {

@@ -8,13 +8,11 @@ import (
 
 // auditEvent returns what the audit file has about the attempt so far.
 func (a *Attempt) auditEvent() audit.Event {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	d := a.Lease.Definition
+	d, r := a.job.Lease.Definition, a.record()
 	return audit.Event{
-		Job: a.Lease.Job, Epoch: a.Lease.Epoch, Owner: a.Lease.Owner,
+		Job: a.job.Lease.Job, Epoch: a.job.Lease.Epoch, Owner: a.job.Lease.Owner,
 		Definition: d.Name, Version: d.Version, Digest: d.Digest,
-		Rule: a.data.Rule, Arguments: a.data.Argv, BatchID: a.entry.BatchID,
+		Rule: r.Rule, Arguments: r.Argv, BatchID: r.BatchID,
 	}
 }
 
@@ -27,13 +25,6 @@ func (a *Attempt) auditLease(refused error) {
 	}
 	e.Reason = refused.Error()
 	a.rt.Audit.Refused(e)
-}
-
-// auditInstaller writes that the attempt has started the installation of its packages.
-func (a *Attempt) auditInstaller(batchID string) {
-	e := a.auditEvent()
-	e.BatchID = batchID
-	a.rt.Audit.Installing(e)
 }
 
 // auditEnd writes how the batch job ended. It does so once, even if the step is repeated.

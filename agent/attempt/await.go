@@ -19,25 +19,32 @@ import (
 func (a *Attempt) batchJob() *batch.Job {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.job == nil {
-		ref := batch.Ref{ID: a.entry.BatchID, Submitted: a.data.Facts.Staged}
-		a.job = a.rt.Batch.Follow(a.batchSpec(), ref, a.wakeUp)
+	if a.followed == nil {
+		ref := batch.Ref{ID: a.record().BatchID, Submitted: a.record().Facts.Staged}
+		a.followed = a.rt.Batch.Follow(a.batchSpec(), ref, a.wakeUp)
 	}
-	return a.job
+	return a.followed
+}
+
+// followedJob is batchJob, but returns nil if the job is not followed.
+func (a *Attempt) followedJob() *batch.Job {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.followed
 }
 
 // renewBatchJob replaces the followed job before another submit.
 func (a *Attempt) renewBatchJob() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.job = a.job.Renew(a.batchSpec())
+	a.followed = a.followed.Renew(a.batchSpec())
 }
 
 // leaveBatchJob ends the following of the job.
 func (a *Attempt) leaveBatchJob() {
 	a.mu.Lock()
-	job := a.job
-	a.job = nil
+	job := a.followed
+	a.followed = nil
 	a.mu.Unlock()
 	if job != nil {
 		job.Close()
@@ -60,7 +67,10 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	job.MarkSubmitted()
 	contactCheck := time.NewTimer(0)
 	defer contactCheck.Stop()
-	downtimeCheck := a.downtimeChecks()
+	var downtimeCheck <-chan time.Time
+	if part := a.record().Part; part.Limit > 0 {
+		downtimeCheck = time.Tick(part.Step())
+	}
 
 	awaitRoom := retry.Observe(ctx)
 	defer awaitRoom(nil)
@@ -120,8 +130,8 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 		if started.IsZero() {
 			started = now()
 		}
-		err := a.save(journal.Running, a.rt.Journal.PutUnsynced, func(d *entryData) {
-			d.Facts.Started, d.Facts.Node, d.Facts.Reason = started.UTC(), s.Node, ""
+		err := a.save(journal.Running, a.rt.Journal.PutUnsynced, func(r *record) {
+			r.Facts.Started, r.Facts.Node, r.Facts.Reason = started.UTC(), s.Node, ""
 		})
 		if err != nil {
 			return err
@@ -129,7 +139,7 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 		facts = a.facts()
 	}
 	if s.State == batch.Stuck {
-		a.Slot.NoteStuck()
+		a.job.Slot.NoteStuck()
 	}
 
 	switch {
@@ -156,57 +166,56 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 func (a *Attempt) saveEnd(ctx context.Context, end batch.Record) error {
 	change := a.ending(ctx, end)
 	if end.Succeeded() {
-		if err := a.steps.Workspace().Complete(a.onDisk().Prepared); err != nil {
+		if err := a.steps.Workspace().Complete(a.record().Prepared); err != nil {
 			return err
 		}
 	}
-	a.DeleteSecrets()
+	a.job.DeleteSecrets()
 	a.auditEnd(end)
 	return a.save(journal.Ended, a.rt.Journal.PutUnsynced, change)
 }
 
 // ending returns the change that stores how the job ended, and the versions of the software that it used. It reads
-// their files first: a change runs with mu held, which polls need, and the file server may hang.
-func (a *Attempt) ending(ctx context.Context, end batch.Record) func(*entryData) {
-	plan := a.steps.Launch().Finish(ctx, *a.plan(), a.onDisk(), a.batchJob(), end)
-	versions := launch.ReadVersions(a.Dir.Meta(), a.data.AskedVersions)
-	return func(d *entryData) {
-		d.End, d.Plan = &end, plan
-		d.LeftBehind = d.LeftBehind || plan.SharesCopy()
-		launch.AddRecord(&d.Facts, end)
-		d.Facts.Software = slices.Concat(d.Facts.Software, versions)
-		d.AskedVersions = nil // they are in Facts now
+// their files first, because the file server may hang.
+func (a *Attempt) ending(ctx context.Context, end batch.Record) func(*record) {
+	plan := a.steps.Launch().Finish(ctx, a.record().Plan, a.onDisk(), a.batchJob(), end)
+	versions := launch.ReadVersions(a.job.Dir.Meta(), a.record().AskedVersions)
+	return func(r *record) {
+		r.End, r.Plan = &end, plan
+		r.LeftBehind = r.LeftBehind || plan.SharesCopy()
+		launch.AddRecord(&r.Facts, end)
+		r.Facts.Software = slices.Concat(r.Facts.Software, versions)
+		r.AskedVersions = nil // they are in Facts now
 	}
-}
-
-// addUsage adds what the accounting of the batch system has measured. It arrives some time after the end of the job.
-func (a *Attempt) addUsage(ctx context.Context) {
-	a.mu.Lock()
-	job, usage := a.job, a.data.Facts.Usage
-	a.mu.Unlock()
-	if job == nil || usage == nil {
-		return // after a restart of the agent, the job is not followed any more
-	}
-
-	measured := job.Record(ctx)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	complete := *usage
-	complete.MaxRSSBytes = max(usage.MaxRSSBytes, measured.MaxRSSBytes)
-	complete.CPUSeconds = max(usage.CPUSeconds, measured.CPUSeconds)
-	if measured.Ran > 0 {
-		complete.WallSeconds = measured.Ran.Seconds()
-	}
-	a.data.Facts.Usage = &complete
 }
 
 // CurrentUse answers siteapi.AboutUse.
 func (a *Attempt) CurrentUse(ctx context.Context) (siteapi.JobAnswer, error) {
-	a.mu.Lock()
-	job := a.job
-	a.mu.Unlock()
+	job := a.followedJob()
 	if job == nil || a.stage() != journal.Running {
 		return siteapi.JobAnswer{}, live.ErrNotRunning
 	}
 	return siteapi.JobAnswer{Use: job.CurrentUse(ctx)}, nil
+}
+
+// batchSpec describes the job to the batch system.
+func (a *Attempt) batchSpec() batch.Spec { return a.record().Spec(a.onDisk()) }
+
+// stopJob cancels the batch job, and waits until no process of the attempt is left.
+func (a *Attempt) stopJob(ctx context.Context) error {
+	if !a.record().mayRun() {
+		return nil
+	}
+
+	job := a.batchJob()
+	job.Cancel()
+	for {
+		if end := job.Verdict().Record; end.Ended {
+			a.auditEnd(end)
+			return a.save(a.stage(), a.rt.Journal.PutUnsynced, a.ending(ctx, end))
+		}
+		if err := a.awaitWake(ctx); err != nil {
+			return err
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/shared/definition"
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 // contactCheckInterval is the longest time between two calls of endWithoutContact.
@@ -19,28 +20,28 @@ const contactCheckInterval = 15 * time.Second
 // Without such a limit in the lease, the job continues, and its results are uploaded when a coordinator answers
 // again.
 func (a *Attempt) endWithoutContact() (again time.Duration, err error) {
-	limit := a.silenceLimit()
+	limit := silenceLimit(&a.job.Lease)
 	if limit <= 0 {
 		return 24 * time.Hour, nil // the lease never changes
 	}
 
-	if left := limit - a.rt.Silence(); a.endedByAgent() == nil && left > 0 {
+	if left := limit - a.rt.Silence(); a.record().EndedByAgent == nil && left > 0 {
 		return min(left, contactCheckInterval), nil
 	}
 	return contactCheckInterval, a.cancelWithoutContact()
 }
 
-func (a *Attempt) silenceLimit() time.Duration {
-	return time.Duration(a.Lease.SilenceSeconds) * time.Second
+func silenceLimit(l *siteapi.Lease) time.Duration {
+	return time.Duration(l.SilenceSeconds) * time.Second
 }
 
 // cancelWithoutContact saves why the job ends, and cancels it.
 func (a *Attempt) cancelWithoutContact() error {
-	if limit := a.silenceLimit(); a.endedByAgent() == nil {
-		a.Logger.Warn("cancelling the job, because the coordinators have been unreachable for too long", "limit", limit)
+	if limit := silenceLimit(&a.job.Lease); a.record().EndedByAgent == nil {
+		a.job.Logger.Warn("cancelling the job, because the coordinators have been unreachable for too long", "limit", limit)
 		failure := job.Failf(definition.ClassLost,
 			"site %s stopped the job because it had no contact with the coordinators for %s", a.rt.Site, limit)
-		if err := a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) { d.EndedByAgent = failure }); err != nil {
+		if err := a.save(a.stage(), a.rt.Journal.Put, func(r *record) { r.EndedByAgent = failure }); err != nil {
 			return err
 		}
 	}
@@ -54,7 +55,7 @@ var errNoContact = errors.New("the coordinators have been unreachable for too lo
 // whileInContact returns the context for a submit. The submit of a packed job lasts for all its time in the queue, so
 // the context ends with errNoContact when endWithoutContact would cancel the job.
 func (a *Attempt) whileInContact(ctx context.Context) (_ context.Context, stop func()) {
-	limit, job := a.silenceLimit(), a.batchJob()
+	limit, job := silenceLimit(&a.job.Lease), a.batchJob()
 	if limit <= 0 {
 		return ctx, func() {}
 	}
@@ -67,11 +68,4 @@ func (a *Attempt) whileInContact(ctx context.Context) (_ context.Context, stop f
 		}
 	}()
 	return ctx, func() { cancel(nil) }
-}
-
-// endedByAgent returns why the agent cancelled the job, or nil.
-func (a *Attempt) endedByAgent() *job.Failure {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.data.EndedByAgent
 }

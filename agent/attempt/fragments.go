@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 
+	"consort/agent/attempt/workspace"
 	"consort/agent/journal/wal"
 	"consort/shared/siteapi"
 )
@@ -118,22 +119,22 @@ const (
 	outcomeStopped   = "stopped"
 )
 
-// signFragment returns this site's signed description of the attempt.
-func (a *Attempt) signFragment(outcome, manifestHash string, facts siteapi.Facts) (*siteapi.Fragment, error) {
+// signFragment returns this site's signed description of an attempt.
+func (rt *Runtime) signFragment(on *workspace.OnDisk, outcome, manifestHash string, facts siteapi.Facts) (*siteapi.Fragment, error) {
 	facts.Files = signedFiles(facts.Files)
 	facts.NoteCodes = nil
 	p := siteapi.FragmentPayload{
-		Site: a.rt.Site, ClusterID: a.rt.ClusterID, Job: a.Lease.Job, Epoch: a.Lease.Epoch,
-		Digest: a.Lease.Definition.Digest, Outcome: outcome, Argv: a.shortArgv(), ManifestHash: manifestHash, Facts: facts,
-		Time: now(), Request: a.Lease.RequestHash(),
+		Site: rt.Site, ClusterID: rt.ClusterID, Job: on.Lease.Job, Epoch: on.Lease.Epoch,
+		Digest: on.Lease.Definition.Digest, Outcome: outcome, Argv: shortArgv(on.Argv), ManifestHash: manifestHash, Facts: facts,
+		Time: now(), Request: on.Lease.RequestHash(),
 	}
-	for _, in := range a.Lease.Inputs {
+	for _, in := range on.Lease.Inputs {
 		if in.URL != "" { // its hash is in the facts
 			continue
 		}
 		p.Inputs = append(p.Inputs, siteapi.File{Path: in.Name, SHA256: in.SHA256, Size: in.Size})
 	}
-	return a.rt.Fragments.Sign(a.rt.Key, p)
+	return rt.Fragments.Sign(rt.Key, p)
 }
 
 // signedFiles leaves out what only the job's owner may know: fragments are shared and exported.
@@ -145,14 +146,12 @@ func signedFiles(f *siteapi.AttemptFiles) *siteapi.AttemptFiles {
 }
 
 // shortArgv returns the command line, cut after maxArgv bytes.
-func (a *Attempt) shortArgv() []string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func shortArgv(argv []string) []string {
 	left := maxArgv
-	for i, arg := range a.data.Argv {
+	for i, arg := range argv {
 		if left -= len(arg); left < 0 {
-			return append(append([]string(nil), a.data.Argv[:i]...), "…")
+			return append(append([]string(nil), argv[:i]...), "…")
 		}
 	}
-	return a.data.Argv
+	return argv
 }

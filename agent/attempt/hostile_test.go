@@ -29,13 +29,13 @@ func TestReplacedFolders(t *testing.T) {
 	if err := os.Chmod(victim, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{a.Dir.Work(), a.Dir.Meta()} {
+	for _, dir := range []string{a.job.Dir.Work(), a.job.Dir.Meta()} {
 		if err := errors.Join(os.RemoveAll(dir), os.Symlink(victim, dir)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, file := range []string{jobdir.AttemptFile, jobdir.ManifestFile} {
-		if err := os.Symlink(filepath.Join(victim, file), a.Dir.OwnFile(file)); err != nil {
+		if err := os.Symlink(filepath.Join(victim, file), a.job.Dir.OwnFile(file)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -48,17 +48,17 @@ func TestReplacedFolders(t *testing.T) {
 	if said := a.ended().ExitMessage(1, &definition.Definition{}); said != noWords {
 		t.Errorf("the message is %q", said)
 	}
-	a.DeleteSecrets()
-	if err := errors.Join(a.copyEntry(), a.Dir.Write(a.Dir.OwnFile(jobdir.ManifestFile), []byte("[]"))); err != nil {
+	a.job.DeleteSecrets()
+	if err := errors.Join(a.copyEntry(), a.job.Dir.Write(a.job.Dir.OwnFile(jobdir.ManifestFile), []byte("[]"))); err != nil {
 		t.Error(err)
 	}
-	if err := a.Dir.Create(); err == nil {
+	if err := a.job.Dir.Create(); err == nil {
 		t.Error("the other folder counts as one of the attempt")
 	}
-	if err := a.Dir.WriteBeforeStart(a.Dir.MetaFile(jobdir.ParamsFile), nil); err == nil {
+	if err := a.job.Dir.WriteBeforeStart(a.job.Dir.MetaFile(jobdir.ParamsFile), nil); err == nil {
 		t.Error("parameters were written to the other folder")
 	}
-	if err := a.Dir.Remove(string(a.Dir)); err != nil {
+	if err := a.job.Dir.Remove(string(a.job.Dir)); err != nil {
 		t.Error(err)
 	}
 	for _, name := range names {
@@ -88,14 +88,14 @@ func TestReplacedAttemptFolder(t *testing.T) {
 				}
 				write(t, filepath.Join(victim, name), "ours")
 			}
-			if err := errors.Join(os.RemoveAll(string(a.Dir)), put(victim, string(a.Dir))); err != nil {
+			if err := errors.Join(os.RemoveAll(string(a.job.Dir)), put(victim, string(a.job.Dir))); err != nil {
 				t.Fatal(err)
 			}
 
-			if err := a.Dir.Create(); err == nil {
+			if err := a.job.Dir.Create(); err == nil {
 				t.Error("it counts as the attempt's folder")
 			}
-			if err := a.Dir.WriteNew(filepath.Join(a.Dir.Work(), "run.sh"), nil, 0o400); err == nil {
+			if err := a.job.Dir.WriteNew(filepath.Join(a.job.Dir.Work(), "run.sh"), nil, 0o400); err == nil {
 				t.Error("a file of the definition was written")
 			}
 			if err := placeTestInput(t, a); err == nil {
@@ -104,12 +104,12 @@ func TestReplacedAttemptFolder(t *testing.T) {
 			if text := a.ended().ExitMessage(1, &definition.Definition{}); text != noWords {
 				t.Errorf("the message is %q", text)
 			}
-			a.DeleteSecrets()
-			if err := a.removeFolder(); err != nil {
+			a.job.DeleteSecrets()
+			if err := a.rt.releaseFolder(a.job, a.record()); err != nil {
 				t.Error(err)
 			}
 
-			if _, err := os.Lstat(string(a.Dir)); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Lstat(string(a.job.Dir)); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("it was not removed: %v", err)
 			}
 			left := 0
@@ -137,10 +137,10 @@ func placeTestInput(t *testing.T, a *Attempt) error {
 		t.Fatal(err)
 	}
 	a.rt.Cache = cache
-	a.DiskNeed = func() job.DiskNeed { return job.DiskNeed{} }
-	a.Lease.Inputs = []siteapi.Input{{Name: "data", SHA256: sha, Size: size}}
+	a.rt.DiskNeed = func() job.DiskNeed { return job.DiskNeed{} }
+	a.job.Lease.Inputs = []siteapi.Input{{Name: "data", SHA256: sha, Size: size}}
 	bundle := &definition.Bundle{Definition: &definition.Definition{Inputs: []definition.Input{{Name: "data", File: "data.txt"}}}}
-	_, err = a.steps.Inputs.Place(t.Context(), bundle, new(job.Permission), a.Dir.Work())
+	_, err = a.steps.Inputs.Place(t.Context(), bundle, new(job.Permission), a.job.Dir.Work())
 	return err
 }
 

@@ -3,7 +3,6 @@ package attempt
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,114 +11,33 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
-	"consort/agent/jobfile"
 	"consort/agent/journal"
-	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/ids"
-	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
 // unclaimed is the stage of an attempt that has a folder but no journal entry. It is only in memory and in polls.
 const unclaimed journal.Stage = "unclaimed"
 
-// workIDFile has the id of the work folder.
-const workIDFile = "ID"
-
 // maxEntryFile is how many bytes of jobdir.AttemptFile are read, because the code may have replaced the file.
 const maxEntryFile = 8 << 20
-
-// workIDPattern matches the ids that rand.Text returns.
-var workIDPattern = lazyregexp.New(`^[A-Z2-7]{26}\n$`)
-
-// EnsureWorkFolderID returns the id of the work folder dir. It gives a new folder a new id, even if there was another
-// folder at the same path, for example because a file system is not mounted. before is the id of the last start, or
-// empty, and entries are the attempts in the journal.
-//
-// Some sites delete old files, and a code can write anything to the file with the id. So the id from before is restored
-// if the folder of an attempt in the journal is there, or if there is no valid id, but any attempt.
-func EnsureWorkFolderID(dir, before string, entries []journal.Entry) (string, error) {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return "", fmt.Errorf("open the work directory: %w", err)
-	}
-	defer root.Close()
-	found, err := readWorkFolderID(root)
-	if err != nil {
-		return "", fmt.Errorf("read the id of the work directory: %w", err)
-	}
-
-	id := found
-	switch {
-	case before != "" && (hasAttemptOf(root, entries) || found == "" && hasAttempts(dir)):
-		id = before
-	case found == "":
-		id = rand.Text()
-	}
-	if id == found {
-		return id, nil
-	}
-
-	err = root.RemoveAll(workIDFile) // it may be a folder
-	if err == nil {
-		err = atomicfile.Write(filepath.Join(dir, workIDFile), []byte(id+"\n"), 0o600)
-	}
-	if err != nil {
-		return "", fmt.Errorf("write the id of the work directory: %w", err)
-	}
-	return id, nil
-}
-
-// readWorkFolderID returns the id in the work folder. It is empty if there is no valid one.
-func readWorkFolderID(root *os.Root) (string, error) {
-	f, _, err := jobfile.OpenIn(root, workIDFile)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, jobfile.ErrIrregular) {
-		return "", nil
-	}
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, 100))
-	if err != nil || !workIDPattern.Match(data) {
-		return "", err
-	}
-	return strings.TrimSpace(string(data)), nil
-}
-
-// hasAttemptOf reports whether the work folder has the folder of any of the entries.
-func hasAttemptOf(root *os.Root, entries []journal.Entry) bool {
-	return slices.ContainsFunc(entries, func(e journal.Entry) bool {
-		_, err := root.Lstat(jobdir.Name(siteapi.AttemptRef{Job: e.Job, Epoch: e.Epoch}))
-		return err == nil
-	})
-}
-
-func hasAttempts(dir string) bool {
-	folders, _ := os.ReadDir(dir)
-	return slices.ContainsFunc(folders, func(f fs.DirEntry) bool {
-		_, ok := jobdir.ParseName(f.Name())
-		return ok
-	})
-}
 
 // findLostAttempt looks for an attempt that the coordinators have confirmed for this site and that is not in the
 // journal. The job's name in the batch system and the attempt's folder show whether the code was started. If so, the
 // attempt continues; it is never submitted again. While the batch system does not answer, the step is repeated.
 func (a *Attempt) findLostAttempt(ctx context.Context) error {
-	entry, begun := readEntry(a.Dir, a.Ref())
-	var before entryData
-	hasData := json.Unmarshal(entry.Data, &before) == nil
-	a.mu.Lock()
-	a.data.Plan = before.Plan // the search needs it
-	a.mu.Unlock()
-	a.setBatchID(entry.BatchID)
+	entry, begun := readEntry(a.job.Dir, a.Ref())
+	before, err := recordOf(entry)
+	hasData := err == nil && len(entry.Data) > 0
+	a.amend(func(r *record) { // the search needs these
+		r.Plan = before.Plan
+		r.setBatchID(entry.BatchID)
+	})
 	found, err := a.batchJob().Find(ctx)
 	if err != nil {
 		return err
@@ -130,19 +48,18 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 	}
 
 	id := cmp.Or(a.batchJob().Ref().ID, entry.BatchID)
-	a.Logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
-	a.setBatchID(id)
-	a.Notes.Restore(before.Facts.CodedNotes())
+	a.job.Logger.Info("found an attempt that was missing in the journal (the agent's record of its jobs)", "batch", id)
+	a.job.Notes.Restore(before.Facts.CodedNotes())
 	a.steps.Resume(before.Prepared, before.Plan)
-	isHeld := batch.IsHeld(a.Dir.Meta())
-	return a.save(journal.Submitted, a.rt.Journal.Put, func(d *entryData) {
+	isHeld := batch.IsHeld(a.job.Dir.Meta())
+	return a.save(journal.Submitted, a.rt.Journal.Put, func(r *record) {
 		if hasData {
-			*d = before
+			*r = *before
 		}
-		d.Facts.BatchID = id
-		d.MayRun, d.Adopted = true, true
+		r.setBatchID(id)
+		r.MayRun, r.Adopted = true, true
 		if isHeld { // by a recall or a preparation that was interrupted; the code cannot start any more
-			d.Recall = recallBegun
+			r.Recall = recallBegun
 		}
 	})
 }
@@ -150,7 +67,7 @@ func (a *Attempt) findLostAttempt(ctx context.Context) error {
 // returnLease ends an attempt without any trace here. If its files would have to be in this work folder, the code
 // never started, and the lease is returned. Otherwise the attempt fails as lost.
 func (a *Attempt) returnLease(ctx context.Context) error {
-	if a.Lease.WorkFolderID != a.rt.WorkFolderID {
+	if a.job.Lease.WorkFolderID != a.rt.WorkFolderID {
 		lost := job.Failf(definition.ClassLost,
 			"site %s has lost the job: the directory with the job's files is gone", a.rt.Site)
 		lost.Elsewhere = true
@@ -174,17 +91,18 @@ func (a *Attempt) returnLease(ctx context.Context) error {
 
 // copyEntry copies the journal entry to the attempt's folder. An agent without its journal finds it there.
 func (a *Attempt) copyEntry() error {
-	a.mu.Lock()
-	entry := a.entry
-	a.mu.Unlock()
+	entry, err := a.entryOf(a.record())
+	if err != nil {
+		return err
+	}
 	if a.rt.IsLocal { // the submit follows at once, so one copy is enough
-		entry.BatchID = ids.BatchName(a.Lease.Job, a.Lease.Epoch)
+		entry.BatchID = ids.BatchName(a.job.Lease.Job, a.job.Lease.Epoch)
 	}
 	data, err := json.Marshal(entry)
 	if err != nil {
 		return fmt.Errorf("encode the copy of the journal entry: %w", err)
 	}
-	if err := a.Dir.Write(a.Dir.OwnFile(jobdir.AttemptFile), data); err != nil {
+	if err := a.job.Dir.Write(a.job.Dir.OwnFile(jobdir.AttemptFile), data); err != nil {
 		return fmt.Errorf("write the copy of the journal entry: %w", err)
 	}
 	return nil
@@ -244,7 +162,7 @@ func fromFolder(rt *Runtime, ref siteapi.AttemptRef, stage journal.Stage) (*Atte
 		}
 	}
 
-	a.data.MayRun = true
+	a.amend(func(r *record) { r.MayRun = true })
 	return a, nil
 }
 
@@ -257,7 +175,7 @@ func AcceptCancelled(rt *Runtime, ref siteapi.AttemptRef) (*Attempt, error) {
 	}
 	a.order = orderCancel
 	if err := a.save(journal.Cancelling, rt.Journal.Put, nil); err != nil {
-		a.Slot.Remove()
+		a.job.Slot.Remove()
 		return nil, err
 	}
 	return a, nil
@@ -310,23 +228,4 @@ func (a *Attempt) awaitClaim(ctx context.Context) error {
 		return err
 	}
 	return errForgotten
-}
-
-// awaitRepeat waits for the coordinators' answer to an attempt that is reported as done. It returns nil after Repeat,
-// and an error after an order such as Forget.
-func (a *Attempt) awaitRepeat(ctx context.Context) error {
-	for {
-		a.mu.Lock()
-		again := a.repeat
-		a.repeat = false
-		a.mu.Unlock()
-		if again {
-			return nil
-		}
-		select {
-		case <-a.wake:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 }

@@ -96,7 +96,7 @@ func TestReplacedWorkFolderID(t *testing.T) {
 
 func TestOtherRun(t *testing.T) {
 	a := newAttempt(t)
-	fresh, adopted := a.Lease, a.Lease
+	fresh, adopted := a.job.Lease, a.job.Lease
 	adopted.Adopt = true
 	changed := adopted
 	changed.Parameters = []siteapi.Parameter{{Name: "n", Values: []string{"another value"}}}
@@ -116,28 +116,28 @@ func TestOtherRun(t *testing.T) {
 // TestReadEntry: a code can replace the copy of the entry with anything.
 func TestReadEntry(t *testing.T) {
 	a := newAttempt(t)
-	if _, begun := readEntry(a.Dir, a.Ref()); begun {
+	if _, begun := readEntry(a.job.Dir, a.Ref()); begun {
 		t.Error("the folder of an attempt that was only staged counts as one that was handed to the batch system")
 	}
-	a.setBatchID("7")
+	a.amend(func(r *record) { r.setBatchID("7") })
 	if err := a.copyEntry(); err != nil {
 		t.Fatal(err)
 	}
-	if e, begun := readEntry(a.Dir, a.Ref()); !begun || e.BatchID != "7" || len(e.Lease) == 0 {
+	if e, begun := readEntry(a.job.Dir, a.Ref()); !begun || e.BatchID != "7" || len(e.Lease) == 0 {
 		t.Errorf("got %+v, %v", e, begun)
 	}
 	other, _ := json.Marshal(journal.Entry{Job: jobID, Epoch: 2, BatchID: "8"})
 	for _, text := range []string{"", "[]", "\x00", string(other), strings.Repeat("x", maxEntryFile+1)} {
-		write(t, a.Dir.OwnFile(jobdir.AttemptFile), text)
-		if e, begun := readEntry(a.Dir, a.Ref()); !begun || e.Job != "" || e.BatchID != "" {
+		write(t, a.job.Dir.OwnFile(jobdir.AttemptFile), text)
+		if e, begun := readEntry(a.job.Dir, a.Ref()); !begun || e.Job != "" || e.BatchID != "" {
 			t.Errorf("%.20q: got %+v, %v", text, e, begun)
 		}
 	}
-	if err := errors.Join(os.Remove(a.Dir.OwnFile(jobdir.AttemptFile)),
-		os.Symlink("/etc/passwd", a.Dir.OwnFile(jobdir.AttemptFile))); err != nil {
+	if err := errors.Join(os.Remove(a.job.Dir.OwnFile(jobdir.AttemptFile)),
+		os.Symlink("/etc/passwd", a.job.Dir.OwnFile(jobdir.AttemptFile))); err != nil {
 		t.Fatal(err)
 	}
-	if e, begun := readEntry(a.Dir, a.Ref()); !begun || e.Job != "" {
+	if e, begun := readEntry(a.job.Dir, a.Ref()); !begun || e.Job != "" {
 		t.Errorf("a link: got %+v, %v", e, begun)
 	}
 }

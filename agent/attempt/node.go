@@ -10,25 +10,23 @@ import (
 	"consort/agent/journal"
 	"consort/agent/suspect"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 )
 
-// onNode describes the job for the search for broken nodes. The caller holds mu.
-func (a *Attempt) onNode(ran time.Duration) (job suspect.Job, hasOneNode bool) {
-	l, where := &a.Lease, a.data.Placement
+// onNode describes the job for the search for broken nodes.
+func (r *record) onNode(l *siteapi.Lease, ran time.Duration) (job suspect.Job, hasOneNode bool) {
 	return suspect.Job{
-		ID: l.Job, Owner: l.Owner, Code: l.Definition.Name, Partition: where.Partition, Node: a.data.Facts.Node,
-		Work: fmt.Sprint(l.Definition.Digest, l.Resources, where.Key()), Ran: max(0, ran),
-	}, l.Resources.Nodes <= 1 && a.data.Facts.Node != ""
+		ID: l.Job, Owner: l.Owner, Code: l.Definition.Name, Partition: r.Placement.Partition, Node: r.Facts.Node,
+		Work: fmt.Sprint(l.Definition.Digest, l.Resources, r.Placement.Key()), Ran: max(0, ran),
+	}, l.Resources.Nodes <= 1 && r.Facts.Node != ""
 }
 
 // Running returns the job while its code runs on one node.
 func (a *Attempt) Running() (job suspect.Job, ok bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.entry.Stage != journal.Running || a.job == nil || a.job.Verdict().State != batch.Running {
+	if followed := a.followedJob(); a.stage() != journal.Running || followed == nil || followed.Verdict().State != batch.Running {
 		return job, false
 	}
-	return a.onNode(time.Since(a.data.Facts.Started))
+	return a.record().onNode(&a.job.Lease, time.Since(a.record().Facts.Started))
 }
 
 // judgeNode passes on what the result of checkResult says about the job's node. Limits, cancels and exit codes that
@@ -44,9 +42,7 @@ func (a *Attempt) judgeNode(end batch.Record, result error) {
 	if !end.Start.IsZero() && !end.End.IsZero() {
 		ran = end.End.Sub(end.Start)
 	}
-	a.mu.Lock()
-	job, ok := a.onNode(ran)
-	a.mu.Unlock()
+	job, ok := a.record().onNode(&a.job.Lease, ran)
 	if ok {
 		a.rt.Suspects.Ended(job, failed)
 	}

@@ -3,15 +3,15 @@ package attempt
 import (
 	"context"
 	"errors"
-	"path/filepath"
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/steps"
+	"consort/agent/batch"
 	"consort/agent/journal"
+	"consort/shared/definition"
 )
 
-// prepareAndConfirm prepares the attempt while the coordinators confirm its lease. Until they have, nothing is
-// submitted and nothing is reported, because another site may have the lease.
+// prepareAndConfirm prepares the attempt while the coordinators confirm its lease.
 func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 	prepared, err := a.prepareOnDisk(ctx)
 	var failure *job.Failure
@@ -19,10 +19,8 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 		return err
 	}
 
-	select {
-	case <-a.confirmed:
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if err := a.awaitConfirmation(ctx); err != nil {
+		return err
 	}
 
 	if err != nil {
@@ -45,50 +43,62 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 	return nil
 }
 
-// Confirm lets the attempt submit its job, because the coordinators have confirmed the lease.
-func (a *Attempt) Confirm() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	select {
-	case <-a.confirmed:
-	default:
-		close(a.confirmed)
-	}
-}
-
-// Unconfirmed reports whether the coordinators must still confirm the lease. The caller then calls Confirm or Forget.
-func (a *Attempt) Unconfirmed() bool {
-	select {
-	case <-a.confirmed:
-		return false
-	default:
-		return isUnconfirmed(a.stage())
-	}
-}
-
-// isUnconfirmed reports whether the lease of an attempt in this stage may not be confirmed yet.
-func isUnconfirmed(stage journal.Stage) bool {
-	return stage == journal.Leased
-}
-
-// prepare can be repeated.
-func (a *Attempt) prepare(ctx context.Context) (steps.Prepared, error) {
-	return a.steps.Prepare(ctx, a.onDisk().Prepared, a.notePlacement)
-}
-
 // savePrepared moves a prepared attempt to the stage Submitting.
 func (a *Attempt) savePrepared(p steps.Prepared) error {
-	return a.save(journal.Submitting, a.rt.Journal.Put, func(d *entryData) {
-		d.Prepared, d.Plan, d.MayRun = p.Workspace, p.Plan, true
-		d.Facts.Staged, d.Facts.Files, d.Facts.SiteFiles = p.Facts.Staged, p.Facts.Files, p.Facts.SiteFiles
-		d.Facts.Transfers, d.Facts.Configs = p.Facts.Transfers, p.Facts.Configs
-		d.Facts.Software, d.Facts.Image = p.Facts.Software, p.Facts.Image
+	return a.save(journal.Submitting, a.rt.Journal.Put, func(r *record) {
+		r.Prepared, r.Plan, r.MayRun = p.Workspace, p.Plan, true
+		r.Facts.Staged, r.Facts.Files, r.Facts.SiteFiles = p.Facts.Staged, p.Facts.Files, p.Facts.SiteFiles
+		r.Facts.Transfers, r.Facts.Configs = p.Facts.Transfers, p.Facts.Configs
+		r.Facts.Software, r.Facts.Image = p.Facts.Software, p.Facts.Image
 	})
 }
 
-// work returns the working directory of the code, in which its outputs are matched.
-func (a *Attempt) work() string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return filepath.Join(a.Dir.Work(), a.data.Nest)
+// WaitsForDisk reports whether the attempt has found a disk too full for any job. That can be a quota or a limit on the
+// number of files, which the free space of the disk does not show.
+func (a *Attempt) WaitsForDisk() bool { return a.steps.Inputs.WaitsForDisk() }
+
+// prepareOnDisk prepares the job's files. While the disk is full, it repeats that, and the user sees why.
+func (a *Attempt) prepareOnDisk(ctx context.Context) (prepared steps.Prepared, err error) {
+	prepare := func() (err error) {
+		prepared, err = a.steps.Prepare(ctx, a.record().Prepared, func(where batch.Placement, isBound bool) {
+			a.changeQueue(func(q *queueFacts) { q.placement, q.isBound = where, isBound })
+		})
+		return err
+	}
+	stopReport := a.reportIfSlow(ctx, "staging", doingStaging)
+	err = prepare()
+	stopReport()
+	if !job.IsDiskFull(err) {
+		return prepared, err
+	}
+
+	a.job.Logger.Warn("the disk is full; trying again", "error", err)
+	a.rt.ClearCacheAfter(err)
+	if err := a.awaitConfirmation(ctx); err != nil {
+		return prepared, err
+	}
+	defer a.reportReason(ctx, "the site's disk or quota is full")()
+	err = a.steps.Inputs.RetryWhileFull(ctx, err, prepare)
+	return prepared, err
+}
+
+// SumDiskNeed returns what some attempts need together. The default scratch space counts only once: most codes that do not
+// name their need use almost none, and a site with many slots could otherwise cache nothing.
+func SumDiskNeed(attempts []*Attempt) (sum job.DiskNeed) {
+	var byDefault int64
+	for _, a := range attempts {
+		if r := a.record(); !r.Facts.Ended.IsZero() || isReported(r.Stage) {
+			continue
+		}
+		asked := a.job.Lease.Resources
+		scratch := asked.ScratchBytes * int64(max(1, asked.Nodes))
+		sum.Inputs += a.steps.Inputs.Placing()
+		if asked.ScratchBytes == definition.DefaultSize {
+			byDefault = max(byDefault, scratch)
+		} else {
+			sum.Scratch += scratch
+		}
+	}
+	sum.Scratch += byDefault
+	return sum
 }

@@ -1,8 +1,10 @@
 package attempt
 
 import (
+	"cmp"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/slots"
@@ -22,60 +24,61 @@ type queueFacts struct {
 }
 
 // queueFactsOf returns the facts of an attempt that an earlier process has left.
-func queueFactsOf(d *entryData) queueFacts {
+func queueFactsOf(r *record) queueFacts {
 	return queueFacts{
-		ready:   firstTime(d.Ready, d.Facts.Submitted, d.Facts.Staged),
-		started: d.Facts.Started, ended: d.Facts.Ended, placement: d.Placement, isBound: d.IsBound,
-		isRecovered: d.MayRun,
+		ready:   cmp.Or(r.Ready, r.Facts.Submitted, r.Facts.Staged),
+		started: r.Facts.Started, ended: r.Facts.Ended, placement: r.Placement, isBound: r.IsBound,
+		isRecovered: r.MayRun,
 	}
 }
 
-// update is called with the data that are about to be saved.
-func (f *queueFacts) update(d *entryData) {
+// update is called with the record that is about to be saved.
+func (f *queueFacts) update(r *record, slot slots.State) {
 	now := time.Now()
-	if d.MayRun {
-		f.ready = firstTime(f.ready, d.Ready, d.Facts.Submitted, now)
-		f.placement = d.Placement
-		f.isBound = d.IsBound
-		d.Ready = f.ready.UTC()
+	f.ready = f.readySince(slot)
+	if r.MayRun {
+		f.ready = cmp.Or(f.ready, r.Ready, r.Facts.Submitted, now)
+		f.placement = r.Placement
+		f.isBound = r.IsBound
+		r.Ready = f.ready.UTC()
 	}
-	if !d.Facts.Ended.IsZero() {
-		f.ended = firstTime(f.ended, now)
+	if !r.Facts.Ended.IsZero() {
+		f.ended = cmp.Or(f.ended, now)
 	}
 
 	// Slurm gives a start time to a job that is cancelled while it waits.
-	isCancelled := d.Recall == recallBlocked || d.End != nil && d.End.Cause == batch.Cancelled
-	if f.started.IsZero() && !d.Facts.Started.IsZero() && !isCancelled {
+	isCancelled := r.Recall == recallBlocked || r.End != nil && r.End.Cause == batch.Cancelled
+	if f.started.IsZero() && !r.Facts.Started.IsZero() && !isCancelled {
 		f.started = now
-		if d.Adopted || d.End != nil { // the start was not seen when it happened
-			f.started = now.Add(-max(0, firstTime(d.Facts.Ended, now).Sub(d.Facts.Started)))
+		if r.Adopted || r.End != nil { // the start was not seen when it happened
+			f.started = now.Add(-max(0, cmp.Or(r.Facts.Ended, now).Sub(r.Facts.Started)))
 		}
 	}
 }
 
 // readySince returns since when the attempt needs nothing more but a slot and its turn in the batch queue, or zero.
-func (f *queueFacts) readySince(slot slots.State) time.Time { return firstTime(f.ready, slot.Ready) }
+func (f *queueFacts) readySince(slot slots.State) time.Time { return cmp.Or(f.ready, slot.Ready) }
 
-// notePlacement stores where the job will wait, and whether it can run only at this site.
-func (a *Attempt) notePlacement(where batch.Placement, isBound bool) {
+func (a *Attempt) changeQueue(change func(*queueFacts)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.queue.placement = where
-	a.queue.isBound = isBound
+	change(&a.queue)
 }
 
-// notePackageWait stores since when the attempt waits for its packages.
-func (a *Attempt) notePackageWait(since time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.queue.packagesAwaited = since
-	a.queue.isInstalling = false
-}
-
-func (a *Attempt) noteInstalling(isInstalling bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.queue.isInstalling = isInstalling
+// installHooks makes the installation of the job's packages a part of its wait.
+func (a *Attempt) installHooks() *job.InstallHooks {
+	return &job.InstallHooks{
+		Waits: func(since time.Time) {
+			a.changeQueue(func(q *queueFacts) { q.packagesAwaited, q.isInstalling = since, false })
+		},
+		Working: func(is bool) { a.changeQueue(func(q *queueFacts) { q.isInstalling = is }) },
+		Started: func(batchID string) {
+			e := a.auditEvent()
+			e.BatchID = batchID
+			a.rt.Audit.Installing(e)
+		},
+		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.isRecalling() },
+	}
 }
 
 // InQueue describes the attempt for the report about its batch queue. ok is false if the attempt has not started, and
@@ -85,11 +88,11 @@ func (a *Attempt) InQueue() (job outlook.Job, where batch.Placement, ok bool) {
 	defer a.mu.Unlock()
 
 	job = outlook.Job{
-		ID: a.Ref(), Code: a.Lease.Definition.Digest + a.Lease.Owner,
-		Demand: a.Lease.Resources.Demand(), RunLimit: a.Lease.RunLimitSeconds,
+		ID: a.Ref(), Code: a.job.Lease.Definition.Digest + a.job.Lease.Owner,
+		Demand: a.job.Lease.Resources.Demand(), RunLimit: a.job.Lease.RunLimitSeconds,
 	}
 	if a.queue.started.IsZero() {
-		slot := a.Slot.State()
+		slot := a.job.Slot.State()
 		if a.expectsStart() {
 			job.Ready = a.queue.readySince(slot)
 			job.PackagesAwaited, job.IsInstalling = a.queue.packagesAwaited, a.queue.isInstalling
@@ -98,19 +101,19 @@ func (a *Attempt) InQueue() (job outlook.Job, where batch.Placement, ok bool) {
 		return job, a.queue.placement, a.expectsStart() && !slot.WaitsForServer
 	}
 
-	job.Ready = firstTime(a.queue.ready, a.queue.started)
+	job.Ready = cmp.Or(a.queue.ready, a.queue.started)
 	job.Started = a.queue.started
 	job.Ended = a.queue.ended
-	job.IsPacked = a.job != nil && a.job.IsPacked()
+	job.IsPacked = a.followed != nil && a.followed.IsPacked()
 	return job, a.queue.placement, true
 }
 
 // expectsStart reports whether the code is still to start here, without the help of a person. The caller holds mu.
 func (a *Attempt) expectsStart() bool {
-	if !isBeforeStart(a.entry.Stage) || a.order != orderNone || a.data.Recall == recallBlocked {
+	if !isBeforeStart(a.stage()) || a.order != orderNone || a.record().Recall == recallBlocked {
 		return false
 	}
-	return a.job == nil || !a.job.IsHeld()
+	return a.followed == nil || !a.followed.IsHeld()
 }
 
 // waitsSince returns since when the attempt waits for its start or for its packages, or zero. The caller holds mu.
@@ -118,5 +121,5 @@ func (a *Attempt) waitsSince() time.Time {
 	if !a.expectsStart() {
 		return time.Time{}
 	}
-	return firstTime(a.queue.readySince(a.Slot.State()), a.queue.packagesAwaited)
+	return cmp.Or(a.queue.readySince(a.job.Slot.State()), a.queue.packagesAwaited)
 }

@@ -10,14 +10,15 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/launch"
 	"consort/agent/journal"
+	"consort/agent/slots"
 )
 
 // TestMoveAfterRestart: the journal keeps the wait of a job, and that it is bound to its site.
 func TestMoveAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, isBound := range []bool{false, true} {
-			saved := entryData{MayRun: true, Plan: launch.Plan{IsBound: isBound}}
-			new(queueFacts).update(&saved)
+			saved := record{MayRun: true, Plan: launch.Plan{IsBound: isBound}}
+			new(queueFacts).update(&saved, slots.State{})
 			data, err := json.Marshal(saved)
 			if err != nil {
 				t.Fatal(err)

@@ -47,7 +47,7 @@ func (a *Attempt) Move() bool {
 	if !a.isRecallable() || a.queue.isBound || !a.expectsStart() {
 		return false
 	}
-	if a.queue.isRecovered && a.job != nil && a.job.AwaitsFirstQuery() { // a hold is not known yet; the leader asks again
+	if a.queue.isRecovered && a.followed != nil && a.followed.AwaitsFirstQuery() { // a hold is not known yet; the leader asks again
 		return false
 	}
 
@@ -69,14 +69,14 @@ func (a *Attempt) describeWait() string {
 		waited = fmt.Sprintf("the job waited %.0f min", wait.Minutes())
 	}
 
-	slot := a.Slot.State()
+	slot := a.job.Slot.State()
 	if a.queue.readySince(slot).IsZero() {
 		return waited + " for the installation of its packages"
 	}
-	if a.job == nil || slot.IsAwaited {
+	if a.followed == nil || slot.IsAwaited {
 		return waited + " for a free slot"
 	}
-	if reason := a.job.WaitReason(); reason != "" {
+	if reason := a.followed.WaitReason(); reason != "" {
 		return waited + " in the batch queue (" + reason + ")"
 	}
 	return waited + " in the batch queue"
@@ -85,7 +85,7 @@ func (a *Attempt) describeWait() string {
 // beginRecall interrupts the attempt's work. The caller holds mu.
 func (a *Attempt) beginRecall() {
 	a.isRecalled = true
-	if a.endStep != nil && isBeforeStart(a.entry.Stage) {
+	if a.endStep != nil && isBeforeStart(a.stage()) {
 		a.endStep(errRecalled)
 	}
 	a.wakeUp()
@@ -98,25 +98,25 @@ func isBeforeStart(stage journal.Stage) bool {
 
 // isRecallable reports whether a recall would be new, and could succeed. The caller holds mu.
 func (a *Attempt) isRecallable() bool {
-	if a.isRecalled || a.data.Recall != recallNone {
+	if a.isRecalled || a.record().Recall != recallNone {
 		return false
 	}
-	return isBeforeStart(a.entry.Stage) || a.entry.Stage == journal.Adopting
+	return isBeforeStart(a.stage()) || a.stage() == journal.Adopting
 }
 
 // isRecalling reports whether the next step belongs to a recall, in place of the work of the attempt's stage.
 func (a *Attempt) isRecalling() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !isBeforeStart(a.entry.Stage) || a.data.Recall == recallRefused {
+	if !isBeforeStart(a.stage()) || a.record().Recall == recallRefused {
 		return false
 	}
-	return a.isRecalled || a.data.Recall != recallNone
+	return a.isRecalled || a.record().Recall != recallNone
 }
 
 // continueRecall does the next step of a recall.
 func (a *Attempt) continueRecall(ctx context.Context) error {
-	switch a.data.Recall {
+	switch a.record().Recall {
 	case recallNone:
 		return a.saveRecall(recallBegun)
 	case recallBegun:
@@ -131,21 +131,21 @@ func (a *Attempt) continueRecall(ctx context.Context) error {
 }
 
 func (a *Attempt) saveRecall(state recallState) error {
-	return a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) {
-		d.Recall = state
-		d.MoveReason = cmp.Or(d.MoveReason, a.moveReason)
+	return a.save(a.stage(), a.rt.Journal.Put, func(r *record) {
+		r.Recall = state
+		r.MoveReason = cmp.Or(r.MoveReason, a.moveReason)
 	})
 }
 
 // blockStart reports whether it is certain that the code has not started, and never will.
 func (a *Attempt) blockStart() bool {
-	if !a.mayRun() {
+	if !a.record().mayRun() {
 		return true
 	}
 
-	isBlocked, err := batch.BlockStart(a.Dir.Meta())
+	isBlocked, err := batch.BlockStart(a.job.Dir.Meta())
 	if err != nil {
-		a.Logger.Warn("the coordinators asked for a waiting job back, but the agent cannot prevent its start, so "+
+		a.job.Logger.Warn("the coordinators asked for a waiting job back, but the agent cannot prevent its start, so "+
 			"the job stays at this site", "error", err)
 	}
 	return isBlocked
@@ -153,7 +153,7 @@ func (a *Attempt) blockStart() bool {
 
 // withdrawJob cancels the batch job and waits until it is gone. If that takes long, the user sees why.
 func (a *Attempt) withdrawJob(ctx context.Context) error {
-	if a.mayRun() {
+	if a.record().mayRun() {
 		a.batchJob().Withdraw()
 	}
 	if a.stage() == journal.Submitted {
@@ -169,13 +169,11 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return err
 	}
 
-	select {
-	case <-a.confirmed: // nothing is reported before
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if err := a.awaitConfirmation(ctx); err != nil {
+		return err
 	}
 
-	if err := a.steps.Workspace().Unclaim(a.onDisk().Prepared); err != nil {
+	if err := a.steps.Workspace().Unclaim(a.record().Prepared); err != nil {
 		return err
 	}
 	failpoint.Here("agent-recall-before-return")
@@ -183,8 +181,8 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 	reason := cmp.Or(a.returnReason, "the coordinators asked the site to give the job back before its code started")
 	a.mu.Unlock()
 	request := siteapi.ReturnRequest{Reason: reason}
-	if a.data.MoveReason != "" {
-		request = siteapi.ReturnRequest{Reason: a.data.MoveReason, Moved: true}
+	if a.record().MoveReason != "" {
+		request = siteapi.ReturnRequest{Reason: a.record().MoveReason, Moved: true}
 	}
 	_, err := a.rt.Client.Return(ctx, a.Ref(), request)
 	failpoint.Here("agent-recall-after-return") // also if a poll has brought the result first, and has ended ctx
@@ -192,6 +190,6 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return err
 	}
 
-	a.Logger.Info("gave a waiting job back to the coordinators, as they had asked")
+	a.job.Logger.Info("gave a waiting job back to the coordinators, as they had asked")
 	return a.saveCancelling(true)
 }

@@ -17,16 +17,16 @@ const maxSlotWait = 2 * time.Minute
 // awaitingSlot is the reason for a job that waits for a slot.
 const awaitingSlot = "has prepared the job, and will start it as soon as another job has ended"
 
-// slotPhase returns what the table of slots must know of a journal entry.
-func slotPhase(stage journal.Stage, d *entryData) slots.Phase {
-	if isReported(stage) {
+// slotPhase returns what the table of slots must know of a record.
+func slotPhase(r *record) slots.Phase {
+	if isReported(r.Stage) {
 		return slots.Done
 	}
-	if !d.Facts.Ended.IsZero() {
+	if !r.Facts.Ended.IsZero() {
 		return slots.Ended
 	}
 
-	switch stage {
+	switch r.Stage {
 	case journal.Leased:
 		return slots.Leased
 	case journal.Submitting:
@@ -39,9 +39,9 @@ func slotPhase(stage journal.Stage, d *entryData) slots.Phase {
 	return slots.Submitted
 }
 
-// slotNeeds returns the resources that the slot of a journal entry must have.
-func slotNeeds(lease *siteapi.Lease, d *entryData) siteapi.Resources {
-	if d.IsEstimated {
+// slotNeeds returns the resources that the slot of a record must have.
+func slotNeeds(lease *siteapi.Lease, r *record) siteapi.Resources {
+	if r.IsEstimated {
 		return siteapi.Resources{}
 	}
 	return lease.Resources
@@ -49,14 +49,14 @@ func slotNeeds(lease *siteapi.Lease, d *entryData) siteapi.Resources {
 
 // awaitSlot waits for a slot or a predecessor, and tells the user why the job waits. The lease must be confirmed.
 func (a *Attempt) awaitSlot(ctx context.Context, p *launch.Plan) error {
-	if a.Slot.State().IsHeld {
+	if a.job.Slot.State().IsHeld {
 		return nil
 	}
 
 	a.slow = slowState{} // the preparation may have reported another reason
 	defer a.reportIfSlow(ctx, "staging", awaitingSlot)()
 	defer a.limitSlotWait(p)()
-	return a.Slot.Await(ctx)
+	return a.job.Slot.Await(ctx)
 }
 
 // limitSlotWait gives the job back if it has no slot after maxSlotWait, unless stop is called first.
@@ -65,7 +65,7 @@ func (a *Attempt) limitSlotWait(p *launch.Plan) (stop func() bool) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		keepsItsPlace := p.KeepsOrder() // a later job of its chain would overtake it
-		if a.Slot.State().IsAwaited && a.isRecallable() && !keepsItsPlace {
+		if a.job.Slot.State().IsAwaited && a.isRecallable() && !keepsItsPlace {
 			a.returnReason = "the job was ready to start, but the jobs ahead of it ran longer than expected"
 			a.beginRecall()
 		}
@@ -75,13 +75,13 @@ func (a *Attempt) limitSlotWait(p *launch.Plan) (stop func() bool) {
 
 // submitInTurn submits the job within the site's limits. It calls waiting as batch.Job.Submit does.
 func (a *Attempt) submitInTurn(ctx context.Context, waiting func(reason string)) error {
-	if err := a.awaitSlot(ctx, a.plan()); err != nil {
+	if err := a.awaitSlot(ctx, &a.record().Plan); err != nil {
 		return err
 	}
 
-	if s := a.Slot.State(); s.Predecessor != nil {
+	if s := a.job.Slot.State(); s.Predecessor != nil {
 		a.batchJob().SetPredecessor(*s.Predecessor, s.Granted)
-		defer a.limitSlotWait(a.plan())()
+		defer a.limitSlotWait(&a.record().Plan)()
 	}
 	return a.batchJob().Submit(ctx, waiting)
 }

@@ -1,9 +1,13 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/workspace"
@@ -11,6 +15,7 @@ import (
 	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
+	"consort/shared/siteapi"
 )
 
 // submit submits the attempt's job to the batch system, unless an earlier try has. The journal has the intention, so
@@ -18,23 +23,27 @@ import (
 func (a *Attempt) submit(ctx context.Context) error {
 	failpoint.Here("agent-after-journal-before-submit")
 	if !a.isSubmitted {
-		if err := a.findOrSubmit(ctx); err != nil {
+		found, err := a.findOrPrepareAgain(ctx)
+		if err == nil && !found {
+			err = a.submitNew(ctx)
+		}
+		if err != nil {
 			return err
 		}
 		a.isSubmitted = true
 		failpoint.Here("agent-after-submit-before-record")
-		a.setBatchID(a.batchJob().Ref().ID)
+		a.amend(func(r *record) { r.setBatchID(a.batchJob().Ref().ID) })
 		a.rt.Audit.Submitted(a.auditEvent())
 		if warning := a.batchJob().Warning(); warning != "" {
-			a.Notes.Add("sbatch: %s", warning)
+			a.job.Notes.Add("sbatch: %s", warning)
 		}
 	}
 
 	id, accepted := a.batchJob().Ref().ID, a.batchJob().Accepted()
 	// If a power cut destroys this entry, the job is found by its name.
-	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(d *entryData) {
-		d.Facts.BatchID = id
-		d.Facts.Submitted = firstTime(accepted.UTC(), now())
+	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(r *record) {
+		r.Facts.BatchID = id
+		r.Facts.Submitted = cmp.Or(accepted.UTC(), now())
 	})
 	if a.rt.IsLocal { // the first copy has the id already
 		return err
@@ -44,21 +53,6 @@ func (a *Attempt) submit(ctx context.Context) error {
 	return errors.Join(err, a.copyEntry())
 }
 
-func (a *Attempt) findOrSubmit(ctx context.Context) error {
-	if found, err := a.findOrPrepareAgain(ctx); err != nil || found {
-		return err
-	}
-	return a.submitNew(ctx)
-}
-
-// expectSubmit lets equal jobs wait for this one until done is called.
-func (a *Attempt) expectSubmit() (done func()) {
-	a.mu.Lock()
-	spec := a.batchSpec()
-	a.mu.Unlock()
-	return a.rt.Batch.Expect(spec)
-}
-
 // submitNew submits a new job. While the batch system takes none, the user sees why.
 func (a *Attempt) submitNew(ctx context.Context) error {
 	if err := a.copyEntry(); job.IsDiskFull(err) {
@@ -66,7 +60,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	} else if err != nil {
 		return job.PreparationFailure(err)
 	}
-	if err := a.steps.Workspace().Claim(ctx, a.onDisk().Prepared, neighbours{a.rt.Journal}); err != nil {
+	if err := a.steps.Workspace().Claim(ctx, a.record().Prepared, neighbours{a.rt.Journal}); err != nil {
 		return err
 	}
 
@@ -86,15 +80,15 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.unanswered = true // a runner may have taken it
 		return a.cancelWithoutContact()
 	}
-	if a.rt.Submitted != nil && a.data.HasSiteOptions() {
-		asked := a.Lease
+	if a.rt.Submitted != nil && a.record().HasSiteOptions() {
+		asked := a.job.Lease
 		asked.RunLimitSeconds = int64(a.onDisk().RunLimit().Seconds())
-		a.rt.Submitted(&asked, a.data.Placement, err)
+		a.rt.Submitted(&asked, a.record().Placement, err)
 	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
-		a.Logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the batch settings of `+
+		a.job.Logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the batch settings of `+
 			"each rule in the policy", "error", err)
-		return job.Refusedf(a.data.ClassOfSite(), "site %s: %v", a.rt.Site, err)
+		return job.Refusedf(a.record().ClassOfSite(), "site %s: %v", a.rt.Site, err)
 	}
 	if errors.Is(err, batch.ErrDeleted) {
 		return job.Failf(definition.ClassSiteTransient, "%v", err)
@@ -112,9 +106,9 @@ func (a *Attempt) submitAgain() error {
 	if err := a.save(journal.Submitting, a.rt.Journal.Put, nil); err != nil {
 		return err
 	}
-	a.Logger.Warn("the batch system has forgotten the job; submitting it again", "batch", a.batchJob().Ref().ID)
+	a.job.Logger.Warn("the batch system has forgotten the job; submitting it again", "batch", a.batchJob().Ref().ID)
 	a.renewBatchJob()
-	a.setBatchID("")
+	a.amend(func(r *record) { r.setBatchID("") })
 	a.isSubmitted, a.submittedAgain = false, true
 	return nil
 }
@@ -126,7 +120,7 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 	if !a.recovered && !a.unanswered {
 		return false, nil
 	}
-	if a.recovered && batch.IsHeld(a.Dir.Meta()) { // a preparation was interrupted, and no job could use its files
+	if a.recovered && batch.IsHeld(a.job.Dir.Meta()) { // a preparation was interrupted, and no job could use its files
 		if _, err := a.prepareAgain(ctx); err != nil {
 			return false, err
 		}
@@ -144,7 +138,7 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 		if isStarted {
 			return a.findJob(ctx)
 		}
-		a.Slot.Requeue() // the journal does not say whether it had one
+		a.job.Slot.Requeue() // the journal does not say whether it had one
 	}
 	a.renewBatchJob() // the policy may have changed, and with it what to request
 	a.recovered, a.unanswered = false, false
@@ -154,8 +148,8 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 // prepareAgain replaces the files of the job. A submit of the earlier process can still arrive, so its job must not
 // start meanwhile. If it has started already, the files stay, and isStarted is true.
 func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) {
-	if err = a.Dir.CreateMissing(); err == nil {
-		isStarted, err = batch.HoldStart(a.Dir.Meta())
+	if err = a.job.Dir.CreateMissing(); err == nil {
+		isStarted, err = batch.HoldStart(a.job.Dir.Meta())
 	}
 	switch {
 	case isStarted, job.IsDiskFull(err): // after an error, the step is repeated
@@ -164,7 +158,7 @@ func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) 
 		return false, job.PreparationFailure(err)
 	}
 
-	defer a.expectSubmit()()
+	defer a.rt.Batch.Expect(a.batchSpec())() // equal jobs wait for this one
 	prepared, err := a.prepareOnDisk(ctx)
 	if err != nil {
 		return false, err
@@ -172,21 +166,32 @@ func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) 
 	if err := a.savePrepared(prepared); err != nil {
 		return false, err
 	}
-	return false, batch.ReleaseStart(a.Dir.Meta())
+	return false, batch.ReleaseStart(a.job.Dir.Meta())
 }
 
 // findJob looks for the job in the batch system. That takes long if the batch system does not answer, so the user sees
 // why the job waits.
 func (a *Attempt) findJob(ctx context.Context) (bool, error) {
-	reports := a.startReports(ctx)
-	defer reports.stop()
-	facts := a.facts()
-	facts.Reason = "the site is checking whether its batch system has the job"
-	reports.report("staging", facts)
+	defer a.reportReason(ctx, "the site is checking whether its batch system has the job")()
 	return a.batchJob().Find(ctx)
 }
 
-// batchSpec describes the job to the batch system. The caller holds mu.
-func (a *Attempt) batchSpec() batch.Spec {
-	return a.data.Spec(&workspace.OnDisk{Job: a.Job, Prepared: a.data.Prepared})
+// neighbours implements workspace.Neighbours.
+type neighbours struct{ journal *journal.Journal }
+
+func (n neighbours) MayStillRun(other siteapi.AttemptRef) bool {
+	entry, isKnown := n.journal.Get(other.Job, other.Epoch)
+	return isKnown && !slices.Contains([]journal.Stage{journal.Failed, journal.Committed, journal.Closed}, entry.Stage)
+}
+
+func (n neighbours) Waiting() iter.Seq2[string, workspace.Prepared] {
+	return func(yield func(string, workspace.Prepared) bool) {
+		for _, entry := range n.journal.All() {
+			var other record
+			isWaiting := entry.Stage == journal.Submitting || entry.Stage == journal.Submitted
+			if isWaiting && json.Unmarshal(entry.Data, &other) == nil && !yield(entry.Job, other.Prepared) {
+				return
+			}
+		}
+	}
 }

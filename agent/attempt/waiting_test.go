@@ -17,7 +17,7 @@ import (
 // watchReasons runs work in simulated time, and returns the reasons that the attempt reports, each after its time.
 func watchReasons(t *testing.T, work func(context.Context, *Attempt)) (reasons []string) {
 	a := newAttempt(t)
-	a.entry.Stage = journal.Submitting
+	a.amend(func(r *record) { r.Stage = journal.Submitting })
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		begun := time.Now()

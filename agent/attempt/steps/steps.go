@@ -35,60 +35,60 @@ type Steps struct {
 	chosen atomic.Pointer[kinds]
 }
 
+// kinds is a choice of workspace and launch.
 type kinds struct {
+	traits
 	workspace workspace.Workspace
 	launch    launch.Launch
 }
 
+type traits struct{ isScript, isInPlace, isJobScript bool }
+
 // New returns the steps of a job that has a place in the site's order of submits.
 func New(j *job.Job, turn *launch.Turn) *Steps {
-	return &Steps{Job: j, Inputs: &inputs.Stager{Job: j}, turn: turn}
+	s := &Steps{Job: j, Inputs: &inputs.Stager{Job: j}, turn: turn}
+	s.chosen.Store(s.newKinds(traits{})) // these have nothing to do before the definition is known
+	return s
 }
 
-func (s *Steps) newKinds(isScript, isInPlace, isJobScript bool) *kinds {
-	k := &kinds{published.New(s.Inputs), &wrapper.Launch{Job: s.Job, Turn: s.turn}}
-	if isInPlace {
+func (s *Steps) newKinds(t traits) *kinds {
+	k := &kinds{t, published.New(s.Inputs), &wrapper.Launch{Job: s.Job, Turn: s.turn}}
+	if t.isInPlace {
 		k.workspace = ownerdir.New(s.Inputs)
-	} else if isScript {
+	} else if t.isScript {
 		k.workspace = project.New(s.Inputs)
 	}
-	if isJobScript {
+	if t.isJobScript {
 		k.launch = &jobscript.Launch{Job: s.Job, Turn: s.turn}
 	}
 	return k
 }
 
-// Load returns the definition, and chooses workspace and launch by it, unless they are chosen.
+// Load returns the definition. The first call chooses workspace and launch by it, unless Resume has made that choice.
 func (s *Steps) Load(ctx context.Context) (*definition.Bundle, error) {
 	b, err := s.Definition(ctx)
-	if err == nil && s.chosen.Load() == nil {
-		d := b.Definition
-		s.chosen.CompareAndSwap(nil, s.newKinds(d.Script != nil, d.OwnSite().InPlace != nil, d.IsLeftToSlurm()))
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	d := b.Definition
+	t := traits{isScript: d.Script != nil, isInPlace: d.OwnSite().InPlace != nil, isJobScript: d.IsLeftToSlurm()}
+	if k := s.chosen.Load(); k.traits != t {
+		s.chosen.CompareAndSwap(k, s.newKinds(t))
+	}
+	return b, nil
 }
 
-// Resume chooses by what an earlier process has prepared: a script must be able to end while its definition cannot be
-// fetched. Without a Nest, the job can also be the script of an older agent, so that choice is left to Load.
+// Resume chooses by what an earlier process has prepared, because a job must be able to end while its definition cannot be
+// fetched. Load corrects the choice if the record is that of an older agent, or was changed in the attempt's directory.
 func (s *Steps) Resume(p workspace.Prepared, plan launch.Plan) {
-	if p.Nest != "" {
-		s.chosen.CompareAndSwap(nil, s.newKinds(true, p.Start != nil, plan.Slurm != nil))
-	}
-}
-
-// kinds returns the choice. Until there is one, it returns the kinds that have nothing to do without a definition.
-func (s *Steps) kinds() *kinds {
-	if k := s.chosen.Load(); k != nil {
-		return k
-	}
-	return s.newKinds(false, false, false)
+	s.chosen.Store(s.newKinds(traits{isScript: p.Nest != "", isInPlace: p.Start != nil, isJobScript: plan.Slurm != nil}))
 }
 
 // Workspace returns the job's workspace.
-func (s *Steps) Workspace() workspace.Workspace { return s.kinds().workspace }
+func (s *Steps) Workspace() workspace.Workspace { return s.chosen.Load().workspace }
 
 // Launch returns the job's launch.
-func (s *Steps) Launch() launch.Launch { return s.kinds().launch }
+func (s *Steps) Launch() launch.Launch { return s.chosen.Load().launch }
 
 // Close releases the job's open files, and its claims on the cache.
 func (s *Steps) Close() {
@@ -187,8 +187,13 @@ func (s *Steps) Collect(ctx context.Context, e *workspace.Ended) (workspace.Coll
 	return s.Workspace().Collect(ctx, b, e)
 }
 
-// Checkpointer returns the workspace of a job with checkpoints. No definition can ask for them in another workspace.
-func (s *Steps) Checkpointer() workspace.Checkpointer { return s.Workspace().(workspace.Checkpointer) }
+// Checkpointer returns the workspace of a job with checkpoints.
+func (s *Steps) Checkpointer() workspace.Checkpointer {
+	if parts, ok := s.Workspace().(workspace.Checkpointer); ok {
+		return parts
+	}
+	return published.New(s.Inputs) // the record is damaged; no definition asks for checkpoints in place
+}
 
 var (
 	saysDiskFull  = lazyregexp.New(`(?i)no space left on device`)

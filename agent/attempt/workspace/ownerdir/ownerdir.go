@@ -85,6 +85,9 @@ func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared, others work
 	}
 
 	place := b.Definition.OwnSite().InPlace
+	if place == nil || p.Start == nil {
+		return job.Failf(definition.ClassLost, "site %s has lost its record of the job", w.Site)
+	}
 	err = w.Numbers.Claim(place, *p.Start, others.MayStillRun)
 	if errors.Is(err, inplace.ErrRefused) {
 		return job.Failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+

@@ -39,6 +39,14 @@ func (a *Attempt) startReports(ctx context.Context) *reporter {
 	return r
 }
 
+// reportReason reports why a job that is not submitted waits, unless stop is called first.
+func (a *Attempt) reportReason(ctx context.Context, reason string) (stop func()) {
+	reports, facts := a.startReports(ctx), a.facts()
+	facts.Reason = reason
+	reports.report("staging", facts)
+	return reports.stop
+}
+
 // stop drops a report that is not sent yet.
 func (r *reporter) stop() {
 	r.cancel()
@@ -113,7 +121,7 @@ func (r *reporter) send(ctx context.Context, report siteapi.Report) {
 		case err == nil, ctx.Err() != nil:
 			return
 		}
-		r.a.Logger.Debug("cannot send a progress report", "state", report.State, "error", err)
+		r.a.job.Logger.Debug("cannot send a progress report", "state", report.State, "error", err)
 		if client.IsFinal(err) || pause.Wait(ctx, client.RetryAfter(err)) != nil {
 			return
 		}
@@ -150,12 +158,7 @@ func (a *Attempt) reportIfSlow(ctx context.Context, state, doing string) (stop f
 
 	reports := a.startReports(ctx)
 	reports.wg.Go(func() {
-		if retry.Sleep(reports.ctx, slowStage-time.Since(a.slow.since)) != nil {
-			return
-		}
-		select {
-		case <-a.confirmed:
-		case <-reports.ctx.Done():
+		if retry.Sleep(reports.ctx, slowStage-time.Since(a.slow.since)) != nil || a.awaitConfirmation(reports.ctx) != nil {
 			return
 		}
 

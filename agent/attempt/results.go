@@ -1,0 +1,189 @@
+package attempt
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/upload"
+	"consort/agent/attempt/workspace"
+	"consort/agent/client"
+	"consort/agent/journal"
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/failpoint"
+	"consort/shared/siteapi"
+)
+
+// This file has the stages of a job that may have succeeded: Ended, Uploading, Sealed and Committing.
+
+// checkResult decides after the end of the job whether the attempt failed. If it did not, the outputs are uploaded next.
+func (a *Attempt) checkResult(ctx context.Context) error {
+	r := a.record()
+	if r.End == nil {
+		return job.Failf(definition.ClassSiteTransient, "the site has no information on how the job ended")
+	}
+	a.observeReads(ctx)
+	e := a.ended()
+	outputs, err := a.steps.CheckResult(ctx, r.Plan, e)
+	a.keepFindings(e)
+	a.judgeNode(*r.End, err)
+	if err != nil {
+		return err
+	}
+	a.foundOutputs = outputs
+	return a.save(journal.Uploading, a.rt.Journal.PutUnsynced, nil)
+}
+
+// findOutputs returns the outputs that checkResult has found. After a restart it searches them again.
+func (a *Attempt) findOutputs(ctx context.Context) ([]job.Output, error) {
+	if a.foundOutputs != nil {
+		return a.foundOutputs, nil
+	}
+	found, err := a.collect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a.foundOutputs, err = a.onDisk().Whole(found)
+	return a.foundOutputs, err
+}
+
+// uploadResults sends outputs and logs, has the outputs sealed, and writes the manifest.
+func (a *Attempt) uploadResults(ctx context.Context) error {
+	outputs, isRepeated := a.record().Sealed.Previous(a.job.Dir)
+	if !isRepeated {
+		var err error
+		if outputs, err = a.findOutputs(ctx); err != nil {
+			return asLostOutputs(err, a.rt.Site)
+		}
+		all := job.Outputs{Dir: a.onDisk().Work(), Files: outputs}
+		if outputs, err = a.uploader.KeepAtSite(ctx, all, a.record().StayRoom); err != nil {
+			return err
+		}
+	}
+
+	var files []job.Output
+	var logs []siteapi.Log
+	g, gctx := errgroup.WithContext(ctx)
+	g.Go(func() (err error) {
+		files, err = a.send(gctx, a.uploader.SendAndKeep, outputs)
+		return err
+	})
+	g.Go(func() (err error) {
+		logs, err = a.uploader.Logs(gctx, a.onDisk().Work())
+		return err
+	})
+	if err := g.Wait(); err != nil && isRepeated {
+		return asLostOutputs(err, a.rt.Site)
+	} else if err != nil {
+		return err
+	}
+
+	sealed, err := upload.Store(a.job.Dir, files)
+	if err != nil {
+		return err
+	}
+	return a.save(journal.Sealed, a.rt.Journal.PutUnsynced, func(r *record) { r.Facts.Logs, r.Sealed = logs, sealed })
+}
+
+// asLostOutputs turns a Failure for missing outputs into one of the site: when the job ended, they were complete.
+func asLostOutputs(err error, site string) error {
+	var failure *job.Failure
+	if !errors.As(err, &failure) || failure.Class != definition.ClassDefinition {
+		return err
+	}
+	return job.Failf(definition.ClassLost, "site %s has lost outputs of the job: %s", site, failure.Message)
+}
+
+// send sends files by a method of the Uploader, and adds the transfer to the facts.
+func (a *Attempt) send(
+	ctx context.Context, send func(context.Context, job.Outputs) (upload.Sent, error), files []job.Output,
+) ([]job.Output, error) {
+	sent, err := send(ctx, job.Outputs{Dir: a.onDisk().Work(), Files: files, MayChange: a.record().SharesCopy()})
+	if errors.Is(err, staging.ErrChanged) {
+		a.foundOutputs = nil // the step is repeated without that file
+	}
+	if err != nil {
+		return nil, err
+	}
+	a.amend(func(r *record) {
+		in := slices.DeleteFunc(slices.Clone(r.Facts.Transfers), func(t siteapi.Transfer) bool { return t.Out })
+		r.Facts.Transfers = append(in, sent.Transfer)
+	})
+	return sent.Files, nil
+}
+
+// sendManifest sends the list of outputs, unless the user ends the job meanwhile.
+func (a *Attempt) sendManifest(ctx context.Context, files []job.Output) (upload.Manifest, error) {
+	return a.uploader.SendManifest(ctx, files, func() error {
+		if a.stage() == journal.Cancelling {
+			return nil
+		}
+		a.Cancel()
+		return errEndRequested
+	})
+}
+
+func (a *Attempt) saveUploadNode(node string) error {
+	if node == a.record().UploadNode {
+		return nil
+	}
+	return a.save(a.stage(), a.rt.Journal.PutUnsynced, func(r *record) { r.UploadNode = node })
+}
+
+// prepareCommit sends the manifest, signs the fragment, and saves the commit.
+func (a *Attempt) prepareCommit(ctx context.Context) error {
+	files, err := a.record().Sealed.Read(a.job.Dir)
+	if err != nil {
+		a.job.Logger.Warn("cannot read the manifest (the list of the job's output files); sending the outputs again", "error", err)
+		return a.save(journal.Uploading, a.rt.Journal.PutUnsynced, nil)
+	}
+	sent, err := a.sendManifest(ctx, files)
+	if err != nil {
+		return err
+	}
+
+	facts := a.finalFacts(ctx, sent)
+	fragment, err := a.rt.signFragment(a.onDisk(), outcomeCommitted, sent.Hash, facts)
+	if err != nil {
+		return err
+	}
+	return a.saveFinal(journal.Committing, siteapi.CommitRequest{
+		Parts: sent.Parts, Hash: sent.Hash, Facts: facts, Fragment: fragment, StaySeconds: a.record().StayRoom.Seconds,
+	})
+}
+
+// commit sends the commit, which makes the results visible. After a lost answer the same message is sent again.
+func (a *Attempt) commit(ctx context.Context) error {
+	var message siteapi.CommitRequest
+	if err := json.Unmarshal(a.record().Final, &message); err != nil {
+		return fmt.Errorf("decode the last message: %w", err)
+	}
+	failpoint.Here("agent-before-commit")
+	answer, err := a.rt.Client.Commit(ctx, a.Ref(), message)
+	if client.IsTooLarge(err) && signedFiles(message.Facts.Files) != nil { // the results are more important
+		return a.save(journal.Sealed, a.rt.Journal.PutUnsynced, func(r *record) { r.Final, r.Reads, r.Unobserved = nil, nil, "" })
+	}
+	if err != nil {
+		return err
+	}
+	return a.finishAnswered(answer, journal.Committed)
+}
+
+// observeReads must come before the files of an ended job are read or moved.
+func (a *Attempt) observeReads(ctx context.Context) {
+	e := a.ended()
+	a.steps.Workspace().Observe(ctx, e)
+	a.keepFindings(e)
+}
+
+func (a *Attempt) collect(ctx context.Context) (workspace.Collected, error) {
+	e := a.ended()
+	defer a.keepFindings(e)
+	return a.steps.Collect(ctx, e)
+}

@@ -1,0 +1,145 @@
+package attempt
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"consort/agent/attempt/job"
+	"consort/agent/attempt/launch"
+	"consort/agent/attempt/upload"
+	"consort/agent/client"
+	"consort/agent/journal"
+	"consort/shared/definition"
+	"consort/shared/retry"
+	"consort/shared/siteapi"
+)
+
+// This file has the stages of a job that has not succeeded: Failed and Cancelling.
+
+// reportFailure reports that the attempt failed. Before that, it sends the logs and the outputs that exist.
+func (a *Attempt) reportFailure(ctx context.Context) error {
+	a.job.DeleteSecrets()
+
+	var message siteapi.FailRequest
+	if err := a.loadFinal(&message, func() (any, error) { return a.failRequest(ctx) }); err != nil {
+		return err
+	}
+	answer, err := a.rt.Client.Fail(ctx, a.Ref(), message)
+	if err != nil {
+		return a.handleRefusal(ctx, journal.Failed, err)
+	}
+	return a.finishAnswered(answer, journal.Closed)
+}
+
+func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) {
+	defer a.reportSlowUpload(ctx)()
+	failure := a.record().Failure
+	if failure == nil {
+		return siteapi.FailRequest{}, errors.New("the journal has no reason for the failure of the attempt")
+	}
+
+	a.observeReads(ctx)
+
+	var incomplete upload.Manifest
+	var err error
+	outcome := outcomeFailed
+	if failure.Class == definition.ClassStopped {
+		failure = new(*failure)
+		incomplete, err = a.sendCheckpoint(ctx, failure)
+		if failure.Class == definition.ClassStopped { // otherwise no part can follow
+			outcome = outcomeStopped
+			incomplete.IsCheckpoint = true
+		}
+	} else if !slices.Contains(a.job.Lease.RetryClasses, failure.Class) { // otherwise another attempt follows
+		incomplete, err = a.sendIncompleteOutputs(ctx)
+	}
+	if err != nil {
+		return siteapi.FailRequest{}, err
+	}
+
+	facts, err := a.factsWithLogs(ctx, incomplete)
+	if err != nil {
+		return siteapi.FailRequest{}, err
+	}
+	message := siteapi.FailRequest{
+		Class: failure.Class, Code: failure.Code, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
+		Parts: incomplete.Parts, Hash: incomplete.Hash, Facts: facts, Credential: failure.Credential,
+		PauseSeconds: failure.PauseSeconds, Message: siteapi.ReleasedMessage(failure.Code, failure.Message, a.rt.Site),
+	}
+	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment
+		message.Fragment, err = a.rt.signFragment(a.onDisk(), outcome, incomplete.Hash, facts)
+	}
+	return message, err
+}
+
+// stopAndClose stops the job, and reports the end of the cancelled attempt.
+func (a *Attempt) stopAndClose(ctx context.Context) error {
+	if err := a.stopJob(ctx); err != nil {
+		return err
+	}
+
+	a.job.DeleteSecrets()
+	if a.record().NoReport || a.Forgotten() {
+		return a.forget(ctx)
+	}
+
+	var message siteapi.CloseRequest
+	if err := a.loadFinal(&message, func() (any, error) { return a.closeRequest(ctx) }); err != nil {
+		return err
+	}
+	_, err := a.rt.Client.CloseAttempt(ctx, a.Ref(), message)
+	if client.IsNotCancelled(err) {
+		_, err = a.rt.Client.Fail(ctx, a.Ref(), siteapi.FailRequest{
+			Class: definition.ClassLost, Parts: message.Parts, Hash: message.Hash, Facts: message.Facts,
+			Message: "site " + a.rt.Site + " stopped the job because the coordinators asked it to, but the " +
+				"coordinators no longer have a record of why they asked",
+		})
+	}
+	if err != nil {
+		return a.handleRefusal(ctx, journal.Cancelling, err)
+	}
+	return a.save(journal.Closed, a.rt.Journal.PutUnsynced, nil)
+}
+
+func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error) {
+	defer a.reportSlowUpload(ctx)()
+	a.observeReads(ctx)
+	launch.NoteStop(a.job)
+	left, err := a.sendIncompleteOutputs(ctx)
+	if err != nil {
+		return siteapi.CloseRequest{}, err
+	}
+	facts, err := a.factsWithLogs(ctx, left)
+	if err != nil {
+		return siteapi.CloseRequest{}, err
+	}
+	fragment, err := a.rt.signFragment(a.onDisk(), outcomeCancelled, left.Hash, facts)
+	return siteapi.CloseRequest{Parts: left.Parts, Hash: left.Hash, Facts: facts, Fragment: fragment}, err
+}
+
+// bareReportPause is the time after which a report is repeated that nothing more can be taken from.
+const bareReportPause = 5 * time.Minute
+
+// handleRefusal handles the error of a fail or close report. If the coordinators do not have all of its files, these
+// are sent again. After another refusal, the report is made anew without files and logs. Only if even that is refused,
+// it is repeated from time to time, because nothing else can end the job.
+func (a *Attempt) handleRefusal(ctx context.Context, stage journal.Stage, err error) error {
+	switch {
+	case !job.IsRefusal(err):
+		return err
+	case a.reportsBare:
+		a.job.Logger.Error("the coordinators refused the report of how the attempt ended; trying again", "error", err)
+		observe := retry.Observe(ctx)
+		defer observe(nil)
+		observe(retry.Expected("cannot report the end of the job: " + err.Error()))
+		return errors.Join(err, retry.Sleep(ctx, bareReportPause))
+	case client.IsIncomplete(err) && a.incompleteTries < maxIncompleteTries:
+		a.incompleteTries++
+	default:
+		a.job.Notes.Add("outputs and logs are not stored: %v", err)
+		a.reportsBare, a.incompleteTries = true, maxIncompleteTries
+	}
+	return errors.Join(err, a.save(stage, a.rt.Journal.PutUnsynced, dropFinal))
+}
