@@ -18,10 +18,7 @@ type Ref = siteapi.AttemptRef
 
 // Poll polls once. A coordinator may hold the poll for the request's Wait.
 func (c *Client) Poll(ctx context.Context, poll *siteapi.PollRequest) (*siteapi.PollResponse, error) {
-	r, err := jsonRequest(siteapi.PollPath, poll, time.Duration(poll.Wait)*time.Second+smallTimeout)
-	if err != nil {
-		return nil, err
-	}
+	r := jsonRequest(siteapi.PollPath, poll, time.Duration(poll.Wait)*time.Second+smallTimeout)
 	var answer siteapi.PollResponse
 	if err := c.callCompressed(ctx, r, &answer); err != nil {
 		return nil, err
@@ -35,10 +32,7 @@ func (c *Client) Stays(ctx context.Context, message siteapi.StaysRequest) (*site
 	if message.Since != nil {
 		path = siteapi.StayChangesPath
 	}
-	r, err := jsonRequest(path, message, time.Duration(message.Wait)*time.Second+smallTimeout)
-	if err != nil {
-		return nil, err
-	}
+	r := jsonRequest(path, message, time.Duration(message.Wait)*time.Second+smallTimeout)
 	var answer siteapi.StaysResponse
 	if err := c.callCompressed(ctx, r, &answer); err != nil {
 		return nil, err
@@ -48,20 +42,15 @@ func (c *Client) Stays(ctx context.Context, message siteapi.StaysRequest) (*site
 
 // Confirm confirms leases that are in the journal now, and returns those that the site keeps.
 func (c *Client) Confirm(ctx context.Context, message siteapi.ConfirmRequest) ([]Ref, error) {
-	r, err := jsonRequest(siteapi.ConfirmPath, message, smallTimeout)
-	if err != nil {
-		return nil, err
-	}
+	r := jsonRequest(siteapi.ConfirmPath, message, smallTimeout)
 	var answer siteapi.ConfirmResponse
-	err = c.repeatCall(ctx, r, &answer)
+	err := c.repeatCall(ctx, r, &answer)
 	return answer.Confirmed, err
 }
 
 // Return returns a lease whose code never started.
 func (c *Client) Return(ctx context.Context, ref Ref, why siteapi.ReturnRequest) (siteapi.Answer, error) {
-	var answer siteapi.Answer
-	err := c.post(ctx, ref, "return", why, smallTimeout, &answer)
-	return answer, err
+	return post[siteapi.Answer](ctx, c, ref, "return", why, smallTimeout)
 }
 
 // Secrets returns the values of the attempt's secret parameters.
@@ -81,10 +70,7 @@ func (c *Client) Credential(ctx context.Context, ref Ref, name string) (*siteapi
 
 // CredentialOfLink returns the credential that covers a file which a DataLink answer names.
 func (c *Client) CredentialOfLink(ctx context.Context, ref Ref, address string) (*siteapi.Credential, error) {
-	r, err := jsonRequest(path(ref, "credentials"), siteapi.LinkRequest{URL: address}, smallTimeout)
-	if err != nil {
-		return nil, err
-	}
+	r := jsonRequest(path(ref, "credentials"), siteapi.LinkRequest{URL: address}, smallTimeout)
 	answer := new(siteapi.Credential)
 	return answer, c.repeat(ctx, r.path, func(ctx context.Context) error {
 		err := c.call(ctx, r, answer)
@@ -98,21 +84,15 @@ func (c *Client) CredentialOfLink(ctx context.Context, ref Ref, address string) 
 // Report sends the progress of an attempt once. It is only for users who watch the job, so the caller may drop it.
 func (c *Client) Report(ctx context.Context, ref Ref, report siteapi.Report) (siteapi.Answer, error) {
 	var answer siteapi.Answer
-	r, err := jsonRequest(path(ref, "report"), report, smallTimeout)
-	if err != nil {
-		return answer, err
-	}
+	r := jsonRequest(path(ref, "report"), report, smallTimeout)
 	r.isBrief = true
-	err = c.call(ctx, r, &answer)
+	err := c.call(ctx, r, &answer)
 	return answer, err
 }
 
 // Progress sends once what the code reports about its progress.
 func (c *Client) Progress(ctx context.Context, ref Ref, report siteapi.ProgressRequest) error {
-	r, err := jsonRequest(path(ref, "progress"), report, smallTimeout)
-	if err != nil {
-		return err
-	}
+	r := jsonRequest(path(ref, "progress"), report, smallTimeout)
 	return c.call(ctx, r, new(siteapi.Answer))
 }
 
@@ -126,9 +106,7 @@ func (c *Client) ShowTransfer(ctx context.Context, ref Ref, verb string, total i
 
 // Offsets returns how much of each file a node has, and its hash. See also IsAway.
 func (c *Client) Offsets(ctx context.Context, ref Ref, node string, paths []string) (siteapi.OffsetResponse, error) {
-	var answer siteapi.OffsetResponse
-	err := c.post(ctx, ref, "offsets", siteapi.OffsetRequest{Node: node, Paths: paths}, sealTimeout, &answer)
-	return answer, err
+	return post[siteapi.OffsetResponse](ctx, c, ref, "offsets", siteapi.OffsetRequest{Node: node, Paths: paths}, sealTimeout)
 }
 
 // OffsetsForPush returns the function staging.Upload.Offsets. A push repeats that function after any error. So a final
@@ -158,42 +136,31 @@ func (c *Client) Seal(ctx context.Context, ref Ref, node string, files []siteapi
 		timeout, size = timeout+time.Duration(f.Size/slowestDisk)*time.Second, size+f.Size
 	}
 	message := siteapi.SealRequest{Node: node, Files: files, CanResend: len(files) <= fewFiles && size <= fewBytes}
-	var answer siteapi.SealResponse
-	err := c.post(ctx, ref, "seal", message, timeout, &answer)
-	return answer, err
+	return post[siteapi.SealResponse](ctx, c, ref, "seal", message, timeout)
 }
 
 // Manifest sends one part of the list of outputs.
 func (c *Client) Manifest(ctx context.Context, ref Ref, part siteapi.ManifestPart) (siteapi.Answer, error) {
-	var answer siteapi.Answer
-	err := c.post(ctx, ref, "manifest", part, smallTimeout, &answer)
-	return answer, err
+	return post[siteapi.Answer](ctx, c, ref, "manifest", part, smallTimeout)
 }
 
 // Commit makes the results visible.
 func (c *Client) Commit(ctx context.Context, ref Ref, commit siteapi.CommitRequest) (siteapi.Answer, error) {
 	var answer siteapi.Answer
-	r, err := jsonRequest(path(ref, "commit"), commit, smallTimeout)
-	if err != nil {
-		return answer, err
-	}
+	r := jsonRequest(path(ref, "commit"), commit, smallTimeout)
 	r.isBrief = true
-	err = c.deliver(ctx, ref, r, &answer)
+	err := c.deliver(ctx, ref, r, &answer)
 	return answer, err
 }
 
 // Fail ends an attempt without results.
 func (c *Client) Fail(ctx context.Context, ref Ref, fail siteapi.FailRequest) (siteapi.Answer, error) {
-	var answer siteapi.Answer
-	err := c.post(ctx, ref, "fail", fail, smallTimeout, &answer)
-	return answer, err
+	return post[siteapi.Answer](ctx, c, ref, "fail", fail, smallTimeout)
 }
 
 // CloseAttempt ends a cancelled attempt.
 func (c *Client) CloseAttempt(ctx context.Context, ref Ref, end siteapi.CloseRequest) (siteapi.Answer, error) {
-	var answer siteapi.Answer
-	err := c.post(ctx, ref, "close", end, smallTimeout, &answer)
-	return answer, err
+	return post[siteapi.Answer](ctx, c, ref, "close", end, smallTimeout)
 }
 
 // PutLog stores a final log of size bytes. open returns a new reader for each try. fullSize is the size of the log at
@@ -235,12 +202,12 @@ func (c *Client) LiveLog(
 }
 
 // post sends a message about an attempt until it is answered.
-func (c *Client) post(ctx context.Context, ref Ref, verb string, message any, timeout time.Duration, answer any) error {
-	r, err := jsonRequest(path(ref, verb), message, timeout)
-	if err != nil {
-		return err
-	}
-	return c.deliver(ctx, ref, r, answer)
+func post[T any](
+	ctx context.Context, c *Client, ref Ref, verb string, message any, timeout time.Duration,
+) (T, error) {
+	var answer T
+	err := c.deliver(ctx, ref, jsonRequest(path(ref, verb), message, timeout), &answer)
+	return answer, err
 }
 
 // repeatCall sends a request until it is answered.
@@ -254,28 +221,19 @@ func path(ref Ref, verb string) string {
 
 // Answer sends the answer to a question of the site's owner.
 func (c *Client) Answer(ctx context.Context, answer siteapi.FileAnswer) error {
-	r, err := jsonRequest(siteapi.FilesPath, answer, smallTimeout)
-	if err != nil {
-		return err
-	}
+	r := jsonRequest(siteapi.FilesPath, answer, smallTimeout)
 	return c.repeatCall(ctx, r, new(struct{}))
 }
 
 // Kept asks once which folders of ended attempts a personal site can remove.
 func (c *Client) Kept(ctx context.Context, kept siteapi.KeptRequest) (answer siteapi.KeptResponse, _ error) {
-	r, err := jsonRequest(siteapi.KeptPath, kept, smallTimeout)
-	if err != nil {
-		return answer, err
-	}
-	err = c.call(ctx, r, &answer)
+	r := jsonRequest(siteapi.KeptPath, kept, smallTimeout)
+	err := c.call(ctx, r, &answer)
 	return answer, err
 }
 
 // AnswerAboutJob sends an answer once. The coordinators repeat a question whose answer is lost.
 func (c *Client) AnswerAboutJob(ctx context.Context, answer siteapi.JobAnswer) error {
-	r, err := jsonRequest(siteapi.RunningPath, answer, smallTimeout)
-	if err != nil {
-		return err
-	}
+	r := jsonRequest(siteapi.RunningPath, answer, smallTimeout)
 	return c.callCompressed(ctx, r, new(struct{}))
 }

@@ -164,14 +164,16 @@ type request struct {
 	isBrief      bool          // the answer comes at once, so it is awaited for briefGrace after the caller's context ends
 }
 
-func jsonRequest(path string, message any, timeout time.Duration) (*request, error) {
+// jsonRequest returns a request that posts a message. If the message cannot be encoded, sending the request fails.
+func jsonRequest(path string, message any, timeout time.Duration) *request {
 	data, err := json.Marshal(message)
+	body := bytesBody(data)
 	if err != nil {
-		return nil, fmt.Errorf("encode the message for %s: %w", path, err)
+		body = func() (io.ReadCloser, int64, error) {
+			return nil, 0, fmt.Errorf("encode the message for %s: %w", path, err)
+		}
 	}
-	return &request{
-		method: http.MethodPost, path: path, contentType: "application/json", timeout: timeout, body: bytesBody(data),
-	}, nil
+	return &request{method: http.MethodPost, path: path, contentType: "application/json", timeout: timeout, body: body}
 }
 
 // repeat calls try, which sends one request, until it succeeds, a coordinator refuses it for good, the request itself

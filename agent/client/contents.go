@@ -53,10 +53,7 @@ func (c *Client) Contents(ctx context.Context, ref Ref, hashes []string, got fun
 }
 
 func (c *Client) contentsOnce(ctx context.Context, ref Ref, hashes []string, got func(Content) error) error {
-	r, err := jsonRequest(path(ref, "contents"), siteapi.ContentsRequest{SHA256: hashes}, 0)
-	if err != nil {
-		return err
-	}
+	r := jsonRequest(path(ref, "contents"), siteapi.ContentsRequest{SHA256: hashes}, 0)
 	resp, err := c.download(ctx, r)
 	if err != nil {
 		return err
