@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"time"
 
+	"consort/agent/transfer"
 	"consort/shared/siteapi"
 )
 
@@ -80,5 +81,5 @@ func ProxyFor(server string) (*url.URL, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the server's address: %w", err)
 	}
-	return proxies()(&http.Request{URL: u})
+	return transfer.Proxies()(u)
 }

@@ -5,7 +5,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -17,12 +16,10 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/net/http/httpproxy"
 	"golang.org/x/sync/semaphore"
 
 	"consort/agent/transfer"
@@ -125,22 +122,12 @@ func baseURL(s string) (string, error) {
 	return strings.TrimRight(u.String(), "/"), nil
 }
 
-// proxies returns the proxy function for the variables HTTPS_PROXY, HTTP_PROXY, ALL_PROXY and NO_PROXY, as for SFTP
-// in package staging. Proxies can be http, https and socks5.
-func proxies() func(*http.Request) (*url.URL, error) {
-	conf := httpproxy.FromEnvironment()
-	all := cmp.Or(os.Getenv("ALL_PROXY"), os.Getenv("all_proxy"))
-	conf.HTTPSProxy = cmp.Or(conf.HTTPSProxy, all)
-	conf.HTTPProxy = cmp.Or(conf.HTTPProxy, all)
-	choose := conf.ProxyFunc()
-	return func(r *http.Request) (*url.URL, error) { return choose(r.URL) }
-}
-
 // newHTTP returns a client without HTTP/2, which would put all ranges of a file into the window of one connection.
 func newHTTP(conf *tls.Config) *http.Client {
+	proxyFor := transfer.Proxies()
 	return &http.Client{
 		Transport: &http.Transport{
-			Proxy:                 proxies(),
+			Proxy:                 func(r *http.Request) (*url.URL, error) { return proxyFor(r.URL) },
 			DialContext:           (&net.Dialer{Timeout: 15 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
 			TLSClientConfig:       conf,
 			TLSHandshakeTimeout:   15 * time.Second,

@@ -315,7 +315,7 @@ func TestProxies(t *testing.T) {
 		"https://near.example/x":    "",
 		"http://127.0.0.1:1/x":      "",
 	} {
-		got, err := proxies()(httptest.NewRequest(http.MethodGet, target, nil))
+		got, err := newHTTP(nil).Transport.(*http.Transport).Proxy(httptest.NewRequest(http.MethodGet, target, nil))
 		if err != nil || (got == nil) != (want == "") || got != nil && got.String() != want {
 			t.Errorf("%s goes by %v, %v; want %q", target, got, err, want)
 		}

@@ -2,33 +2,20 @@ package staging
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"time"
 
-	"golang.org/x/net/http/httpproxy"
 	"golang.org/x/net/proxy"
 )
 
 // dialer connects to the coordinator directly or through the site's proxy, like HTTPS calls.
 type dialer struct {
 	proxy func(*url.URL) (*url.URL, error)
-}
-
-// environmentProxy returns the proxy for a URL from HTTPS_PROXY, HTTP_PROXY, ALL_PROXY and NO_PROXY. It reads the
-// variables at each call.
-func environmentProxy(u *url.URL) (*url.URL, error) {
-	conf := httpproxy.FromEnvironment()
-	all := cmp.Or(os.Getenv("ALL_PROXY"), os.Getenv("all_proxy"))
-	conf.HTTPSProxy = cmp.Or(conf.HTTPSProxy, all)
-	conf.HTTPProxy = cmp.Or(conf.HTTPProxy, all)
-	return conf.ProxyFunc()(u)
 }
 
 // dial connects to addr, which has a host and a port.

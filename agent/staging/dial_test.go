@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"consort/agent/transfer"
 )
 
 // listen serves each connection with fn until the test ends.
@@ -130,7 +132,7 @@ func TestEnvironmentProxy(t *testing.T) {
 		t.Setenv(name, "")
 	}
 	ask := func(host string) string {
-		u, err := environmentProxy(&url.URL{Scheme: "https", Host: host})
+		u, err := transfer.Proxies()(&url.URL{Scheme: "https", Host: host})
 		check(t, err)
 		if u == nil {
 			return ""

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"consort/agent/transfer"
 	"consort/shared/siteapi"
 )
 
@@ -25,7 +26,7 @@ type guardedTransport struct {
 // RoundTrip refuses connections to private addresses. A proxy resolves host names itself, so only the proxy can check
 // their addresses.
 func (r *guardedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	via, err := environmentProxy(req.URL)
+	via, err := transfer.Proxies()(req.URL)
 	if err != nil {
 		return nil, fmt.Errorf("choose a proxy: %w", err)
 	}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
-	"net/url"
 	"os"
 	"sync"
 	"time"
@@ -25,11 +23,6 @@ type Config struct {
 	Signer  ssh.Signer    // the site's Ed25519 key; required
 	HostKey ssh.PublicKey // the server's key, pinned at enrolment; required
 	Logger  *slog.Logger  // required
-
-	// Dial connects to an address; nil: directly or through Proxy.
-	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Proxy returns the proxy for an https URL of the server; nil: from HTTPS_PROXY, ALL_PROXY and NO_PROXY.
-	Proxy func(*url.URL) (*url.URL, error)
 
 	Limit *transfer.Limit // of the bandwidth; may be nil
 
@@ -57,12 +50,6 @@ type Uploader struct {
 func NewUploader(cfg Config) (*Uploader, error) {
 	if cfg.Addr == "" || cfg.Site == "" || cfg.Signer == nil || cfg.HostKey == nil || cfg.Logger == nil {
 		return nil, errors.New("uploader: Addr, Site, Signer, HostKey and Logger are required")
-	}
-	if cfg.Proxy == nil {
-		cfg.Proxy = environmentProxy
-	}
-	if cfg.Dial == nil {
-		cfg.Dial = dialer{proxy: cfg.Proxy}.dial
 	}
 
 	setDefault(&cfg.KeepAlive, 15*time.Second)

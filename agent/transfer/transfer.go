@@ -2,10 +2,14 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"net/url"
+	"os"
 	"syscall"
 
+	"golang.org/x/net/http/httpproxy"
 	"golang.org/x/time/rate"
 )
 
@@ -61,4 +65,14 @@ func OpenFiles() int {
 	limit := syscall.Rlimit{Cur: 1024}
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
 	return int(min(limit.Cur/4, 1<<20))
+}
+
+// Proxies returns the function that chooses the proxy for a URL, by the present values of HTTPS_PROXY, HTTP_PROXY,
+// ALL_PROXY and NO_PROXY. Proxies can be http, https and socks5.
+func Proxies() func(*url.URL) (*url.URL, error) {
+	conf := httpproxy.FromEnvironment()
+	all := cmp.Or(os.Getenv("ALL_PROXY"), os.Getenv("all_proxy"))
+	conf.HTTPSProxy = cmp.Or(conf.HTTPSProxy, all)
+	conf.HTTPProxy = cmp.Or(conf.HTTPProxy, all)
+	return conf.ProxyFunc()
 }
