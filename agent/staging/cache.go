@@ -1,6 +1,7 @@
 package staging
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -69,7 +70,7 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 	if cfg.Dir == "" || cfg.Logger == nil {
 		return nil, errors.New("input cache: Dir and Logger are required")
 	}
-	setDefault(&cfg.MaxBytes, 20<<30)
+	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, 20<<30)
 	c := &Cache{cfg: cfg}
 	if err := c.createDirs(); err != nil {
 		return nil, fmt.Errorf("make the input cache: %w", err)

@@ -1,6 +1,7 @@
 package staging
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,20 +53,13 @@ func NewUploader(cfg Config) (*Uploader, error) {
 		return nil, errors.New("uploader: Addr, Site, Signer, HostKey and Logger are required")
 	}
 
-	setDefault(&cfg.KeepAlive, 15*time.Second)
-	setDefault(&cfg.LoginTimeout, 30*time.Second)
-	setDefault(&cfg.MinBackoff, 200*time.Millisecond)
-	setDefault(&cfg.MaxBackoff, 30*time.Second)
+	cfg.KeepAlive = cmp.Or(cfg.KeepAlive, 15*time.Second)
+	cfg.LoginTimeout = cmp.Or(cfg.LoginTimeout, 30*time.Second)
+	cfg.MinBackoff = cmp.Or(cfg.MinBackoff, 200*time.Millisecond)
+	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, 30*time.Second)
 	u := &Uploader{cfg: cfg, servers: []Server{{cfg.Addr, cfg.HostKey}}}
 	u.life, u.end = context.WithCancel(context.Background())
 	return u, nil
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // File is one output to send.
@@ -134,20 +128,8 @@ func (u *Uploader) Push(ctx context.Context, up Upload) ([]ManifestFile, error) 
 		delay := wait/2 + rand.N(wait/2+1)
 		u.cfg.Logger.WarnContext(ctx, "upload interrupted; reconnecting",
 			"job", up.Job, "epoch", up.Epoch, "again_in", delay, "error", err)
-		if !waitFor(ctx, delay) {
+		if retry.Sleep(ctx, delay) != nil {
 			return nil, fmt.Errorf("upload the outputs: %w; the last error was: %w", ctx.Err(), err)
 		}
-	}
-}
-
-// waitFor waits for d. It returns false if ctx ends first.
-func waitFor(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return ctx.Err() == nil
 	}
 }
