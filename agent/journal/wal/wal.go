@@ -84,7 +84,7 @@ func Open(path string, replay func(line []byte) error) (l *Log, dropped int64, e
 		return nil, 0, fmt.Errorf("open the log: %w", err)
 	}
 	l = &Log{path: path, file: file, written: good, synced: good}
-	if err := l.cutTail(good); err != nil {
+	if err := l.cutTail(); err != nil {
 		file.Close()
 		return nil, 0, fmt.Errorf("remove the incomplete end of the log: %w", err)
 	}
@@ -102,11 +102,8 @@ func removeLeftovers(path string) error {
 
 // cutTail removes everything after the valid part and syncs that part, because a killed process may not have synced
 // it.
-func (l *Log) cutTail(good int64) error {
-	if err := l.file.Truncate(good); err != nil {
-		return err
-	}
-	if _, err := l.file.Seek(good, 0); err != nil {
+func (l *Log) cutTail() error {
+	if err := l.rewind(); err != nil {
 		return err
 	}
 	return l.file.Sync()
