@@ -48,12 +48,7 @@ func (s *System) Redirect(ctx context.Context, spec batch.Spec, refs []batch.Ref
 	if err != nil {
 		return err
 	}
-	var numbers []string
-	for _, r := range refs {
-		numbers = append(numbers, jobNumber(r.ID))
-	}
-	slices.Sort(numbers)
-	for some := range slices.Chunk(slices.Compact(numbers), maxRedirected) {
+	for some := range slices.Chunk(program.ArrayIDs(refs, "."), maxRedirected) {
 		a := s.runner.Run(ctx, program.Command{
 			Name: "qalter", Args: []string{"-q", cmp.Or(queues, "*"), "-w", "e", strings.Join(some, ",")},
 		})

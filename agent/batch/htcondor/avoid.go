@@ -51,13 +51,7 @@ func (s *System) Redirect(ctx context.Context, spec batch.Spec, refs []batch.Ref
 }
 
 func (s *System) setAvoided(ctx context.Context, nodes []string, refs []batch.Ref) error {
-	var clusters []string
-	for _, r := range refs {
-		cluster, _, _ := strings.Cut(r.ID, ".")
-		clusters = append(clusters, cluster)
-	}
-	slices.Sort(clusters)
-	for some := range slices.Chunk(slices.Compact(clusters), maxRefs) {
+	for some := range slices.Chunk(program.ArrayIDs(refs, "."), maxRefs) {
 		a := s.runner.Run(ctx, program.Command{Name: "condor_qedit", Args: []string{
 			"-constraint", fmt.Sprintf("%s && member(ClusterId, {%s})", s.ours, strings.Join(some, ",")),
 			avoidAttribute, avoidPattern(nodes),

@@ -37,3 +37,14 @@ func (r Runner) CancelByID(ctx context.Context, name string, refs []batch.Ref, a
 	}
 	return ctx.Err()
 }
+
+// ArrayIDs returns the ids of whole arrays and single jobs, sorted and each once. separator ends the id of an array in
+// the id of its member.
+func ArrayIDs(refs []batch.Ref, separator string) (ids []string) {
+	for _, r := range refs {
+		id, _, _ := strings.Cut(r.ID, separator)
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}

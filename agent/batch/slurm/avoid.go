@@ -46,13 +46,7 @@ func (s *System) Redirect(ctx context.Context, spec batch.Spec, refs []batch.Ref
 	if err != nil {
 		return err
 	}
-	var ids []string
-	for _, r := range refs {
-		id, _, _ := strings.Cut(r.ID, "_")
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	for some := range slices.Chunk(slices.Compact(ids), maxRefs) {
+	for some := range slices.Chunk(program.ArrayIDs(refs, "_"), maxRefs) {
 		a := s.run(ctx, program.Command{
 			Name: "scontrol", Args: []string{"update", "JobId=" + strings.Join(some, ","), "ExcNodeList=" + nodes},
 		})
