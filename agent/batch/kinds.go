@@ -18,3 +18,12 @@ func (p *Partition) CountNode(cores, gpus int, memoryBytes int64) {
 	}
 	p.Kinds[i].Count++
 }
+
+// AddNode adds a node that is in operation to the sums, to the largest sizes and to Kinds.
+func (p *Partition) AddNode(node siteapi.NodeKind) {
+	p.Nodes++
+	p.Cores, p.NodeCores = p.Cores+node.Cores, max(p.NodeCores, node.Cores)
+	p.GPUs, p.NodeGPUs = p.GPUs+node.GPUs, max(p.NodeGPUs, node.GPUs)
+	p.MemoryBytes, p.NodeMemory = p.MemoryBytes+node.MemoryBytes, max(p.NodeMemory, node.MemoryBytes)
+	p.CountNode(node.Cores, node.GPUs, node.MemoryBytes)
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 // slot is a part of a machine. One job can have all of it, but no more.
@@ -92,10 +93,9 @@ func pool(slots []slot) batch.Partition {
 	machines := map[string]bool{}
 	for _, s := range slots {
 		machines[s.Machine] = true
-		cores, gpus, memory := int(s.TotalSlotCPUs), int(s.TotalSlotGPUs), int64(s.TotalSlotMemory)<<20
-		p.Cores, p.GPUs, p.MemoryBytes = p.Cores+cores, p.GPUs+gpus, p.MemoryBytes+memory
-		p.NodeCores, p.NodeGPUs, p.NodeMemory = max(p.NodeCores, cores), max(p.NodeGPUs, gpus), max(p.NodeMemory, memory)
-		p.CountNode(cores, gpus, memory) // a job must fit one slot
+		p.AddNode(siteapi.NodeKind{ // a job must fit one slot
+			Cores: int(s.TotalSlotCPUs), GPUs: int(s.TotalSlotGPUs), MemoryBytes: int64(s.TotalSlotMemory) << 20,
+		})
 	}
 	if p.Nodes = len(machines); p.Nodes == 0 {
 		p.Unavailable = noMachine

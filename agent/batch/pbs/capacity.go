@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 // Capacity returns the queues, the default one first.
@@ -62,7 +63,9 @@ func capacity(user string, server attributes, queues, nodes []attributes) (c bat
 		p := batch.Partition{Name: queue[title], Limits: jobLimits(user, server, queue)}
 		p.LongestWall = parseDuration(cmp.Or(queue["resources_max.walltime"], server["resources_max.walltime"]))
 		for _, h := range hostsOf(nodesOf(queue, nodes)) {
-			addHost(&p, h)
+			if h.Cores > 0 {
+				p.AddNode(h)
+			}
 		}
 		p.Unavailable = problem(server, queue, p.Nodes)
 
@@ -89,38 +92,22 @@ func nodesOf(queue attributes, nodes []attributes) []attributes {
 
 var outOfOrder = regexp.MustCompile(`(?i)down|offline|unknown|stale|unresolvable|maintenance`)
 
-// host is what the vnodes of one machine have together. A chunk of a job can use several of them.
-type host struct {
-	cores, gpus int
-	memory      int64
-}
-
-// hostsOf adds up the vnodes that are in operation. A host may keep its memory or its GPUs in a vnode without cores.
-func hostsOf(vnodes []attributes) map[string]host {
-	hosts := map[string]host{}
+// hostsOf adds up the vnodes of each machine that are in operation, because a chunk of a job can use several of them.
+// A host may keep its memory or its GPUs in a vnode without cores.
+func hostsOf(vnodes []attributes) map[string]siteapi.NodeKind {
+	hosts := map[string]siteapi.NodeKind{}
 	for _, v := range vnodes {
 		if outOfOrder.MatchString(v["state"]) {
 			continue
 		}
 		name := cmp.Or(v["resources_available.host"], v[title])
 		h := hosts[name]
-		h.cores += parseCount(cmp.Or(v["resources_available.ncpus"], v["np"]))
-		h.gpus += parseCount(v["resources_available.ngpus"])
-		h.memory += parseSize(v["resources_available.mem"])
+		h.Cores += parseCount(cmp.Or(v["resources_available.ncpus"], v["np"]))
+		h.GPUs += parseCount(v["resources_available.ngpus"])
+		h.MemoryBytes += parseSize(v["resources_available.mem"])
 		hosts[name] = h
 	}
 	return hosts
-}
-
-func addHost(p *batch.Partition, h host) {
-	if h.cores == 0 {
-		return
-	}
-	p.Nodes++
-	p.Cores, p.NodeCores = p.Cores+h.cores, max(p.NodeCores, h.cores)
-	p.GPUs, p.NodeGPUs = p.GPUs+h.gpus, max(p.NodeGPUs, h.gpus)
-	p.MemoryBytes, p.NodeMemory = p.MemoryBytes+h.memory, max(p.NodeMemory, h.memory)
-	p.CountNode(h.cores, h.gpus, h.memory)
 }
 
 const (

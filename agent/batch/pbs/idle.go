@@ -51,8 +51,7 @@ func freeParts(vnodes []attributes) (parts []siteapi.NodeKind) {
 		assigned[name] = used
 	}
 
-	for name, h := range hostsOf(open) {
-		has := siteapi.NodeKind{Cores: h.cores, GPUs: h.gpus, MemoryBytes: h.memory}
+	for name, has := range hostsOf(open) {
 		parts = append(parts, outlook.Rest(has, assigned[name]))
 	}
 	return parts
