@@ -28,9 +28,7 @@ func jobLimits(user string, server, queue attributes) siteapi.JobLimits {
 // lowest returns the lowest of some limits, or 0 if there is none.
 func lowest[T int | int64](limits []string, parse func(string) T) (least T) {
 	for _, text := range limits {
-		if limit := parse(text); limit > 0 && (least == 0 || limit < least) {
-			least = limit
-		}
+		least = siteapi.Lower(least, parse(text))
 	}
 	return least
 }

@@ -15,6 +15,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/batch/program"
 	"consort/shared/lazyregexp"
+	"consort/shared/siteapi"
 )
 
 // Submit submits a job. A script that is not complete is refused.
@@ -78,11 +79,7 @@ func (l *layout) command(spec batch.Spec, s Settings, more ...string) program.Co
 func options(spec batch.Spec) []string {
 	p := spec.Placement
 	args := slices.Concat([]string{"--propagate=NONE"}, p.Options, p.Request)
-	add := func(name, value string) {
-		if value != "" {
-			args = append(args, "--"+name+"="+value)
-		}
-	}
+	add := func(name, value string) { args = append(args, Option(name, value)...) }
 	add("partition", p.Partition)
 	add("account", p.Account)
 	add("qos", p.QOS)
@@ -130,9 +127,7 @@ func longestWall(partitions []partition) string {
 	isDefault := true
 	for _, p := range partitions {
 		isDefault = isDefault && !p.hasDefaultWall
-		if p.LongestWall > 0 && (longest == 0 || p.LongestWall < longest) {
-			longest = p.LongestWall
-		}
+		longest = siteapi.Lower(longest, p.LongestWall)
 	}
 	switch {
 	case isDefault:
