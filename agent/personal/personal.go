@@ -7,12 +7,10 @@
 package personal
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"consort/agent/batch/program"
 	"consort/shared/atomicfile"
 )
 
@@ -41,13 +39,6 @@ const (
 	restartFile = "restart"
 	checkedFile = "checked"
 )
-
-// output runs a command of the centre. input is for its standard input.
-func output(ctx context.Context, input, name string, args ...string) (string, error) {
-	a := program.Runner{Env: append(os.Environ(), "LC_ALL=C")}.Run(ctx,
-		program.Command{Name: name, Args: args, Stdin: strings.NewReader(input)})
-	return strings.TrimSpace(a.Out), a.Err
-}
 
 func host() string {
 	name, _ := os.Hostname() // Linux always has one

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent"
+	"consort/agent/batch/program"
 	"consort/shared/config"
 )
 
@@ -79,7 +80,7 @@ func (p *Place) askSlurm(ctx context.Context) (err error) {
 
 // words returns the different words that a command prints.
 func words(ctx context.Context, name string, args ...string) []string {
-	out, _ := output(ctx, "", name, args...) // Slurm's answer to a job shows what is missing then
+	out, _ := program.Output(ctx, "", name, args...) // Slurm's answer to a job shows what is missing then
 	return slices.Compact(slices.Sorted(strings.FieldsSeq(out)))
 }
 
@@ -93,7 +94,7 @@ func associations(ctx context.Context, field string, filters ...string) []string
 var clusterName = regexp.MustCompile(`(?m)^ClusterName *= *(\S+)|\z`)
 
 func slurmCluster(ctx context.Context) string {
-	out, _ := output(ctx, "", "scontrol", "show", "config") // there may be no Slurm
+	out, _ := program.Output(ctx, "", "scontrol", "show", "config") // there may be no Slurm
 	return clusterName.FindStringSubmatch(out)[1]
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"consort/agent/batch/program"
 	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
 )
@@ -20,10 +21,10 @@ var forCron = regexp.MustCompile(`(?m)^s?cron(tab)?$`)
 
 // cronPlace returns the QoS or the partition that the centre has for scrontab. Both can be empty.
 func cronPlace(ctx context.Context) Place {
-	if names, _ := output(ctx, "", "sacctmgr", "-nP", "show", "qos", "format=name"); forCron.MatchString(names) {
+	if names, _ := program.Output(ctx, "", "sacctmgr", "-nP", "show", "qos", "format=name"); forCron.MatchString(names) {
 		return Place{QOS: forCron.FindString(names)}
 	}
-	names, _ := output(ctx, "", "sinfo", "--all", "--noheader", "--format=%R")
+	names, _ := program.Output(ctx, "", "sinfo", "--all", "--noheader", "--format=%R")
 	return Place{Partition: forCron.FindString(names)}
 }
 
@@ -35,7 +36,7 @@ func (s *setup) placeOfEntry(ctx context.Context) Place {
 	}
 	p.Account = s.Account
 
-	features, _ := output(ctx, "", "sinfo", "--all", "--noheader", "--format=%f")
+	features, _ := program.Output(ctx, "", "sinfo", "--all", "--noheader", "--format=%f")
 	p.Constraint = forCron.FindString(strings.ReplaceAll(features, ",", "\n"))
 	if p.Partition == "" { // the nodes of a partition for scrontab may lack the site's features
 		p.Constraint = cmp.Or(p.Constraint, s.Constraint)
@@ -93,7 +94,7 @@ func suitsCron(ctx context.Context) bool {
 }
 
 func readTable(ctx context.Context) (string, error) {
-	table, err := output(ctx, "", "scrontab", "-l")
+	table, err := program.Output(ctx, "", "scrontab", "-l")
 	if strings.HasPrefix(table, "no crontab for") {
 		return "", nil
 	}
@@ -106,13 +107,13 @@ var cronJob = regexp.MustCompile(`(?m)^\s*[\d*@]`)
 func (f Folder) changeTable(ctx context.Context, out io.Writer, entry string) error {
 	before, err := readTable(ctx)
 	if table := withBlock(before, f.name(), entry); err == nil && strings.TrimSpace(table) == "" && before != "" {
-		_, err = output(ctx, "", "scrontab", "-r")
+		_, err = program.Output(ctx, "", "scrontab", "-r")
 	} else if err == nil && table != before {
 		if cronJob.MatchString(withBlock(before, f.name(), "")) {
 			fmt.Fprintln(out, "Warning: Slurm resubmits all entries of your scrontab, so an entry that is running "+
 				"now may start a second time.")
 		}
-		_, err = output(ctx, table, "scrontab", "-")
+		_, err = program.Output(ctx, table, "scrontab", "-")
 	}
 	return err
 }

@@ -18,15 +18,9 @@ import (
 var ErrOtherUnit = errors.New("the file exists, and this command has not written it for this site, so it is not " +
 	"overwritten")
 
-func output(ctx context.Context, name string, args ...string) (string, error) {
-	runner := program.Runner{Env: append(os.Environ(), "LC_ALL=C")}
-	answer := runner.Run(ctx, program.Command{Name: name, Args: args})
-	return strings.TrimSpace(answer.Out), answer.Err
-}
-
 // Control runs "systemctl --user".
 func Control(ctx context.Context, args ...string) error {
-	_, err := output(ctx, "systemctl", append([]string{"--user"}, args...)...)
+	_, err := program.Output(ctx, "", "systemctl", append([]string{"--user"}, args...)...)
 	return err
 }
 
@@ -35,8 +29,8 @@ func Linger(ctx context.Context) bool {
 	if Control(ctx, "show-environment") != nil {
 		return false
 	}
-	_, _ = output(ctx, "loginctl", "--no-ask-password", "enable-linger") // it may be on already
-	answer, _ := output(ctx, "loginctl", "show-user", "--property=Linger", strconv.Itoa(os.Getuid()))
+	_, _ = program.Output(ctx, "", "loginctl", "--no-ask-password", "enable-linger") // it may be on already
+	answer, _ := program.Output(ctx, "", "loginctl", "show-user", "--property=Linger", strconv.Itoa(os.Getuid()))
 	return answer == "Linger=yes"
 }
 

@@ -161,3 +161,10 @@ func OneLine(name, text string) string {
 	}
 	return strings.Join(lines, "; ")
 }
+
+// Output runs a command with all variables of the agent. input is for its standard input.
+func Output(ctx context.Context, input, name string, args ...string) (string, error) {
+	runner := Runner{Env: append(os.Environ(), "LC_ALL=C")}
+	a := runner.Run(ctx, Command{Name: name, Args: args, Stdin: strings.NewReader(input)})
+	return strings.TrimSpace(a.Out), a.Err
+}
