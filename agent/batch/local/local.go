@@ -177,10 +177,13 @@ func (s *System) Close() error {
 // Changed implements batch.Notifier.
 func (s *System) Changed() <-chan struct{} { return s.changed }
 
-func (s *System) notify() {
+func (s *System) notify() { wake(s.changed) }
+
+// wake sends a value, unless the reader has not read the last one yet.
+func wake(c chan struct{}) {
 	select {
-	case s.changed <- struct{}{}:
-	default: // the reader has not read the last value yet
+	case c <- struct{}{}:
+	default:
 	}
 }
 

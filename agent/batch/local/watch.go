@@ -151,7 +151,8 @@ func (s *System) findStarted(j *job, started *batch.Started) *process {
 
 // accountingOf returns how a job ended, by its exit file and its state.
 func accountingOf(r *jobState, boot string) batch.Record {
-	a := batch.Record{Cause: batch.Unknown, Start: r.Start, End: time.Now().UTC(), Node: hostname()}
+	host, _ := os.Hostname() // Linux always has one
+	a := batch.Record{Cause: batch.Unknown, Start: r.Start, End: time.Now().UTC(), Node: host}
 
 	exit, err := batch.ReadExit(r.Spec.Dir)
 	switch {
@@ -176,14 +177,6 @@ func accountingOf(r *jobState, boot string) batch.Record {
 		a.Cause = batch.Cancelled
 	}
 	return a
-}
-
-func hostname() string {
-	name, err := os.Hostname()
-	if err != nil {
-		return ""
-	}
-	return name
 }
 
 // recoverJobs continues the jobs in the state file: it watches running ones, queues waiting ones, and saves the end
@@ -274,10 +267,7 @@ func (s *strays) add(a attemptMark) {
 		s.left = map[attemptMark]int{}
 	}
 	s.left[a] = 0
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	wake(s.wake)
 }
 
 // killStrays kills the processes of strays until the context ends. One pass over all processes covers many jobs.
@@ -321,9 +311,6 @@ func (s *strays) kill() {
 	}
 
 	if len(s.left) > 0 {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		wake(s.wake)
 	}
 }
