@@ -3,7 +3,6 @@ package batch
 import (
 	_ "embed"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -64,10 +63,7 @@ func (l *Leftovers) Reason() string {
 }
 
 // HasLeftovers reports whether the code of an attempt has ended, and other processes have outlived it.
-func HasLeftovers(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, leftoversFile))
-	return err == nil
-}
+func HasLeftovers(dir string) bool { return hasFile(dir, leftoversFile) }
 
 // StopLeftovers notifies a wrapper that waits for such processes that the run limit is reached.
 func StopLeftovers(dir string) error {

@@ -125,14 +125,7 @@ func readStarted(dir string) (*Started, error) {
 
 // HasEnded reports whether the code of an attempt has ended. Its outputs are on disk only when there is a file exit,
 // too.
-func HasEnded(dir string) bool {
-	for _, name := range []string{endedFile, ExitFile} {
-		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-			return true
-		}
-	}
-	return false
-}
+func HasEnded(dir string) bool { return hasFile(dir, endedFile) || hasFile(dir, ExitFile) }
 
 // ReadExit reads the file exit in an attempt's folder. If it has no Error, all outputs are on disk. The error is
 // fs.ErrNotExist if the wrapper has not ended.
@@ -296,10 +289,9 @@ const (
 	maxEpoch = 1 << 62
 )
 
-func parseStarted(data []byte) (*Started, error) {
-	l := &lineParser{rest: data}
-	l.literal("consort-started 1")
-	s := &Started{
+// started reads the lines that the files started and exit have in common.
+func (l *lineParser) started() Started {
+	return Started{
 		Job:    l.value("job", jobPattern),
 		Epoch:  l.number("epoch", maxEpoch),
 		ID:     l.value("id", idPattern),
@@ -307,10 +299,16 @@ func parseStarted(data []byte) (*Started, error) {
 		PID:    int(l.number("pid", maxPID)),
 		BootID: l.value("boot", bootPattern),
 	}
+}
+
+func parseStarted(data []byte) (*Started, error) {
+	l := &lineParser{rest: data}
+	l.literal("consort-started 1")
+	s := l.started()
 	if err := l.end(); err != nil {
 		return nil, err
 	}
-	return s, nil
+	return &s, nil
 }
 
 var errorPattern = lazyregexp.New(`^(-|workdir|stdin|stdout|stderr|signal|sync)$`)
@@ -325,13 +323,7 @@ var causes = map[string]Cause{
 func parseExit(data []byte) (*Exit, error) {
 	l := &lineParser{rest: data}
 	l.literal("consort-exit 1")
-	e := &Exit{}
-	e.Job = l.value("job", jobPattern)
-	e.Epoch = l.number("epoch", maxEpoch)
-	e.ID = l.value("id", idPattern)
-	e.Host = l.value("host", hostPattern)
-	e.PID = int(l.number("pid", maxPID))
-	e.BootID = l.value("boot", bootPattern)
+	e := &Exit{Started: l.started()}
 	e.Status = int(l.number("status", 255))
 	e.Error = strings.TrimPrefix(l.value("error", errorPattern), "-")
 	e.Cause = causes[l.value("cause", causePattern)]

@@ -3,7 +3,6 @@ package batch
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -84,10 +83,8 @@ func (t *Tracker) addPacked(list []Status, byName map[string][]Status) {
 			continue
 		}
 
-		if mayHaveLeft {
-			if _, err := os.Lstat(filepath.Join(j.spec.Dir, leftFile)); err == nil {
-				s.State, s.Cause, s.Reason = Ended, Exited, ""
-			}
+		if mayHaveLeft && hasFile(j.spec.Dir, leftFile) {
+			s.State, s.Cause, s.Reason = Ended, Exited, ""
 		}
 		if !slices.ContainsFunc(byName[j.spec.Name], func(other Status) bool { return other.ID == s.ID }) {
 			byName[j.spec.Name] = append(byName[j.spec.Name], s)

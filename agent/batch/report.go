@@ -3,8 +3,6 @@ package batch
 import (
 	_ "embed"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 )
@@ -33,7 +31,7 @@ func (p Program) reports(environment string) string {
 // It returns false if the command failed, took too long or did not run.
 func ReadReport(dir string, i int) ([]byte, bool) {
 	name := fmt.Sprintf("report-%d", i)
-	if _, err := os.Lstat(filepath.Join(dir, name+".ok")); err != nil {
+	if !hasFile(dir, name+".ok") {
 		return nil, false
 	}
 	text, _, err := readMarker(dir, name)
