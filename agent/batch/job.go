@@ -262,6 +262,7 @@ func (j *Job) awaitAccounting(ctx context.Context) error {
 }
 
 // awaitAnswer requests answers by the channel wanted until a condition is true, which is called with mu held.
+// Without a channel, it only waits for them.
 func (t *Tracker) awaitAnswer(ctx context.Context, wanted chan struct{}, condition func() bool) error {
 	for {
 		t.mu.Lock()
@@ -337,19 +338,9 @@ func (j *Job) Record(ctx context.Context) Record {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	for {
-		t.mu.Lock()
-		r, complete, answered := j.verdict.Record, j.hasRecord || t.direct || t.accountingFails(), t.answered
-		t.mu.Unlock()
-		if complete {
-			return r
-		}
-		select {
-		case <-answered:
-		case <-ctx.Done():
-			return r
-		}
-	}
+	isComplete := func() bool { return j.hasRecord || t.direct || t.accountingFails() }
+	_ = t.awaitAnswer(ctx, nil, isComplete) // after the limit, the record is used as it is
+	return j.Verdict().Record
 }
 
 // noRoomReason explains the end of a wrapper that has waited for room in vain.

@@ -91,16 +91,8 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 // watchAccounting queries the accounting. It may answer late or never, so nothing else waits for it.
 func (t *Tracker) watchAccounting(ctx context.Context) {
 	accounting := pacer{gap: t.cfg.QueryGap}
-	timer := time.NewTimer(time.Minute)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.recordWanted:
-		case <-timer.C:
-		}
-
+	awaitWake(ctx, t.recordWanted, time.Minute)
+	for ctx.Err() == nil {
 		if accounting.isDue() {
 			begun := time.Now()
 			if isAsked, err := t.queryAccounting(ctx); isAsked {
@@ -108,7 +100,7 @@ func (t *Tracker) watchAccounting(ctx context.Context) {
 				t.updateAll()
 			}
 		}
-		timer.Reset(t.nextRecord(accounting))
+		awaitWake(ctx, t.recordWanted, t.nextRecord(accounting))
 	}
 }
 
