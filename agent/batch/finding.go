@@ -29,6 +29,3 @@ func (t *Tracker) Advise(ctx context.Context, spec Spec, refusal error) string {
 	spec.WallTime = t.Capacity().wallTime(spec)
 	return adviser.Advise(ctx, spec, refusal)
 }
-
-// QueryCapacity asks the batch system now what it has, for Capacity and Problem.
-func (t *Tracker) QueryCapacity(ctx context.Context) error { return t.queryCapacity(ctx) }

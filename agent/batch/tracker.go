@@ -152,7 +152,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		t.loadArrays()
 	}
 	if direct { // it answers at once, and the first poll must not say that it has not answered yet
-		_ = t.queryCapacity(context.Background())
+		_ = t.QueryCapacity(context.Background())
 	}
 	return t
 }

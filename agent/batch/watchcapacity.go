@@ -19,7 +19,7 @@ func (t *Tracker) watchCapacity(ctx context.Context) {
 	var pace pacer
 	for retry.Sleep(ctx, time.Until(pace.next)) == nil {
 		begun := time.Now()
-		err := t.queryCapacity(ctx)
+		err := t.QueryCapacity(ctx)
 		if pace.gap = capacityGap; err != nil {
 			pace.gap = failedGap
 		}
@@ -30,11 +30,12 @@ func (t *Tracker) watchCapacity(ctx context.Context) {
 // LearnCapacity asks the batch system what it has, unless it has answered before. Problem reports a failure.
 func (t *Tracker) LearnCapacity(ctx context.Context) {
 	if len(t.Capacity().Partitions) == 0 {
-		_ = t.queryCapacity(ctx)
+		_ = t.QueryCapacity(ctx)
 	}
 }
 
-func (t *Tracker) queryCapacity(ctx context.Context) error {
+// QueryCapacity asks the batch system now what it has, for Capacity and Problem.
+func (t *Tracker) QueryCapacity(ctx context.Context) error {
 	capacity, err := t.system.Capacity(ctx)
 	t.mu.Lock()
 	queueProblem := t.queueProblem
