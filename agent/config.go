@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -237,29 +238,19 @@ func parseHostKey(s siteapi.SFTP) (ssh.PublicKey, error) {
 
 // withDefaults sets missing values, some of which depend on the machine.
 func (c Config) withDefaults() Config {
-	if c.Work == "" {
-		c.Work = filepath.Join(c.State, "attempts")
-	}
+	c.Work = cmp.Or(c.Work, filepath.Join(c.State, "attempts"))
 	if c.Batch.System == systemLocal {
 		c.Batch = c.Batch.withMachine()
 	}
-	if c.MinFree == 0 {
-		c.MinFree = defaultMinFree
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.MinFree = cmp.Or(c.MinFree, defaultMinFree)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 
 // withMachine sets missing values to what this machine has.
 func (b Batch) withMachine() Batch {
-	if b.Cores == 0 {
-		b.Cores = runtime.NumCPU()
-	}
-	if b.Slots == 0 {
-		b.Slots = b.Cores
-	}
+	b.Cores = cmp.Or(b.Cores, runtime.NumCPU())
+	b.Slots = cmp.Or(b.Slots, b.Cores)
 	if b.MemoryBytes == 0 {
 		b.MemoryBytes = machineMemory()
 	}

@@ -145,9 +145,7 @@ func writeEnrolment(
 		Batch: batchTable{System: cfg.Batch.System, Slots: cfg.Batch.Slots, Cores: cfg.Batch.Cores,
 			Memory: config.Size(cfg.Batch.MemoryBytes)},
 	}
-	if f.Batch.System == "" {
-		f.Batch.System = systemLocal
-	}
+	f.Batch.System = cmp.Or(f.Batch.System, systemLocal)
 	f.Batch.Pack = cfg.Batch.Pack && f.Batch.System != systemLocal // where it has no effect
 	f.Work, enrolled.Work, enrolled.System = cfg.Work, cfg.Work, f.Batch.System
 	if cfg.CAFile != "" {

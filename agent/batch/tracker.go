@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -32,20 +33,11 @@ type TrackerConfig struct {
 }
 
 func (c TrackerConfig) withDefaults() TrackerConfig {
-	for _, field := range []struct {
-		value    *time.Duration
-		fallback time.Duration
-	}{
-		{&c.QueryGap, 10 * time.Second}, {&c.FileDelay, 70 * time.Second}, {&c.MaxMissing, 10 * time.Minute},
-		{&c.StuckTime, 5 * time.Minute},
-	} {
-		if *field.value == 0 {
-			*field.value = failpoint.Shorten(field.fallback)
-		}
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.QueryGap = cmp.Or(c.QueryGap, failpoint.Shorten(10*time.Second))
+	c.FileDelay = cmp.Or(c.FileDelay, failpoint.Shorten(70*time.Second))
+	c.MaxMissing = cmp.Or(c.MaxMissing, failpoint.Shorten(10*time.Minute))
+	c.StuckTime = cmp.Or(c.StuckTime, failpoint.Shorten(5*time.Minute))
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 

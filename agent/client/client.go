@@ -5,6 +5,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -89,9 +90,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, errors.New("the site's key is not an Ed25519 private key")
 	}
 
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	h := newHTTP(cfg.TLS)
 	return &Client{
 		cfg: cfg, http: h, servers: failover.New(h, servers, cfg.NodesFile), created: time.Now(),

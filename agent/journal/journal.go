@@ -134,9 +134,7 @@ func Open(cfg Config) (*Journal, error) {
 	j := &Journal{
 		lock: lock, logger: cfg.Logger, entries: map[key]Entry{}, sizes: map[key]int64{}, compactAt: compactFloor,
 	}
-	if j.logger == nil {
-		j.logger = slog.New(slog.DiscardHandler)
-	}
+	j.logger = cmp.Or(j.logger, slog.New(slog.DiscardHandler))
 
 	if err := j.load(cfg); err != nil {
 		filelock.Close(lock)

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 
 	"consort/shared/config"
@@ -31,12 +32,7 @@ func (f *Fetch) allows(text string) error {
 }
 
 // MaxBytes returns the greatest size of a fetched file.
-func (f *Fetch) MaxBytes() int64 {
-	if f.MaxSize == 0 {
-		return int64(DefaultMaxFetch)
-	}
-	return int64(f.MaxSize)
-}
+func (f *Fetch) MaxBytes() int64 { return int64(cmp.Or(f.MaxSize, DefaultMaxFetch)) }
 
 // emptyLimits finds keys with an empty value, like Policy.emptyLimits.
 func (f *Fetch) emptyLimits(where *config.Positions) []problem {

@@ -90,18 +90,10 @@ var (
 
 // New opens the state file, finds the running jobs, and starts waiting ones.
 func New(cfg Config) (*System, error) {
-	if cfg.Cores == 0 {
-		cfg.Cores = runtime.NumCPU()
-	}
-	if cfg.Grace == 0 {
-		cfg.Grace = 10 * time.Second
-	}
-	if cfg.Flush == 0 {
-		cfg.Flush = time.Hour
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Cores = cmp.Or(cfg.Cores, runtime.NumCPU())
+	cfg.Grace = cmp.Or(cfg.Grace, 10*time.Second)
+	cfg.Flush = cmp.Or(cfg.Flush, time.Hour)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 
 	if cfg.Cores < 0 || cfg.MemoryBytes < 0 || cfg.Grace < 0 {
 		return nil, fmt.Errorf("local batch system: cores, memory and grace must not be negative")
