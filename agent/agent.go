@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -364,11 +365,7 @@ func (a *Agent) serveStays(ctx context.Context, isExpected bool) {
 func (a *Agent) allAttempts() []*attempt.Attempt {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := make([]*attempt.Attempt, 0, len(a.attempts))
-	for _, at := range a.attempts {
-		all = append(all, at)
-	}
-	return all
+	return slices.Collect(maps.Values(a.attempts))
 }
 
 func (a *Agent) findAttempt(ref siteapi.AttemptRef) *attempt.Attempt {

@@ -28,8 +28,7 @@ func (e *UnreadableError) problem() string {
 
 // unreadable returns the problem of an UnreadableError, and "" for any other error.
 func unreadable(err error) string {
-	var e *UnreadableError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*UnreadableError](err); ok {
 		return e.problem()
 	}
 	return ""

@@ -106,8 +106,7 @@ func (d decodingReader) Read(b []byte) (int, error) {
 }
 
 func decodingError(encoding string, err error) error {
-	var disk *fs.PathError
-	if errors.As(err, &disk) {
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return diskError(err)
 	}
 	return fmt.Errorf("%w: its Content-Encoding says %s, but the data is not valid in that encoding: %v", ErrNoFile, encoding, err)

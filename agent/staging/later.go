@@ -46,8 +46,7 @@ func newStatusError(resp *http.Response) *statusError {
 
 // RetryAfter returns the pause that a server has requested with the error of a download, or 0.
 func RetryAfter(err error) time.Duration {
-	var e *statusError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*statusError](err); ok {
 		return e.retryAfter
 	}
 	return 0
