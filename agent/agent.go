@@ -55,7 +55,6 @@ import (
 	"consort/agent/transfer"
 	"consort/shared/atomicfile"
 	"consort/shared/siteapi"
-	"consort/shared/tlsconfig"
 )
 
 // ErrFenced means that another agent with the same identity was started later.
@@ -246,14 +245,12 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 
 // connect makes the clients for the coordinators. It does not open connections yet.
 func (a *Agent) connect(key ed25519.PrivateKey, inputs *transfer.Limit) error {
-	conf, err := tlsconfig.Client(a.cfg.CAFile)
+	conf, err := a.cfg.ClientConfig(key)
 	if err != nil {
 		return err
 	}
-	a.client, err = client.New(client.Config{
-		Servers: a.cfg.Servers, Site: a.cfg.Site, ClusterID: a.cfg.Cluster, Key: key, Version: a.cfg.Version, TLS: conf,
-		NodesFile: a.cfg.NodesFile(), Limit: inputs, Logger: a.logger,
-	})
+	conf.Limit, conf.Logger = inputs, a.logger
+	a.client, err = client.New(conf)
 	if err != nil {
 		return err
 	}

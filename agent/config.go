@@ -17,10 +17,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch/slurm"
+	"consort/agent/client"
 	"consort/agent/transfer"
 	"consort/shared/config"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/tlsconfig"
 )
 
 // Config of an agent. LoadConfig reads it from agent.toml.
@@ -291,4 +293,13 @@ func machineMemory() int64 {
 		return 0
 	}
 	return int64(info.Totalram) * int64(info.Unit)
+}
+
+// ClientConfig returns the settings for a client of the site's coordinators. It fails if CAFile cannot be used.
+func (c *Config) ClientConfig(key ed25519.PrivateKey) (client.Config, error) {
+	conf, err := tlsconfig.Client(c.CAFile)
+	return client.Config{
+		Servers: c.Servers, Site: c.Site, ClusterID: c.Cluster, Key: key, Version: c.Version, TLS: conf,
+		NodesFile: c.NodesFile(),
+	}, err
 }

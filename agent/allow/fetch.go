@@ -14,7 +14,6 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
-	"consort/shared/tlsconfig"
 )
 
 // Fetch fetches a definition from the coordinators. ref is a name, for the newest version, or NAME@VERSION. The digest
@@ -71,14 +70,11 @@ func call(site agent.Config, ask func(*client.Client) error) error {
 	if err != nil {
 		return err
 	}
-	conf, err := tlsconfig.Client(site.CAFile)
+	conf, err := site.ClientConfig(key)
 	if err != nil {
 		return err
 	}
-	c, err := client.New(client.Config{
-		Servers: site.Servers, Site: site.Site, ClusterID: site.Cluster, Key: key, Version: site.Version, TLS: conf,
-		NodesFile: site.NodesFile(),
-	})
+	c, err := client.New(conf)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"consort/agent/client"
 	"consort/agent/staging"
 	"consort/shared/siteapi"
-	"consort/shared/tlsconfig"
 )
 
 // coordinators is what the cluster says about its current nodes. It is empty if no coordinator has responded.
@@ -79,14 +78,11 @@ func checkOtherNode(ctx context.Context, node, caFile string) Result {
 // askCoordinators checks the site's key over HTTPS. Like the agent, it also tries the nodes that the agent has learned.
 func askCoordinators(ctx context.Context, site agent.Config, key ed25519.PrivateKey) (coordinators, Result) {
 	const check = "site key"
-	conf, err := tlsconfig.Client(site.CAFile)
+	conf, err := site.ClientConfig(key)
 	if err != nil {
 		return coordinators{}, problem(check, err.Error(), "correct the key ca in agent.toml")
 	}
-	c, err := client.New(client.Config{
-		Servers: site.Servers, Site: site.Site, ClusterID: site.Cluster, Key: key, Version: site.Version, TLS: conf,
-		NodesFile: site.NodesFile(),
-	})
+	c, err := client.New(conf)
 	if err != nil {
 		return coordinators{}, problem(check, err.Error(), "correct agent.toml")
 	}
