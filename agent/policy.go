@@ -24,6 +24,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/packages"
+	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -361,14 +362,7 @@ func describePolicyError(err error) string {
 
 // watchPolicy makes the agent report a changed policy at once, instead of after the held poll.
 func (a *Agent) watchPolicy(ctx context.Context) {
-	ticker := time.NewTicker(policyCheckInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			a.reportPolicy()
-		}
+	for retry.Sleep(ctx, policyCheckInterval) == nil {
+		a.reportPolicy()
 	}
 }

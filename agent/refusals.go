@@ -11,6 +11,7 @@ import (
 	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
+	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -132,16 +133,8 @@ func (r *refusals) due(all bool) map[*refusedRule][]Trial {
 func (r *refusals) watch(
 	ctx context.Context, doctor watchedFile, offer func(context.Context, Trial) error, logger *slog.Logger,
 ) {
-	ticker := time.NewTicker(policyCheckInterval)
-	defer ticker.Stop()
 	doctor.remember()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-
+	for retry.Sleep(ctx, policyCheckInterval) == nil {
 		hasRun := doctor.hasChanged()
 		if hasRun {
 			doctor.remember()

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
+	"consort/shared/retry"
 )
 
 // pollInterval is the time between two checks of a process on kernels without pidfd.
@@ -114,13 +115,9 @@ func (p *process) wait(ctx context.Context) error {
 	if p.handle != nil && p.waitHandle(ctx) == nil {
 		return nil
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	for !p.hasEnded() {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
+			return err
 		}
 	}
 	return nil
