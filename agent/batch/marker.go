@@ -333,3 +333,12 @@ func parseExit(data []byte) (*Exit, error) {
 	}
 	return e, nil
 }
+
+// BootID returns a text that changes when this machine restarts.
+func BootID() (string, error) {
+	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return "", fmt.Errorf("read the machine's boot id: %w", err)
+	}
+	return strings.TrimSpace(string(data)), nil
+}

@@ -16,6 +16,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/batch/program"
 	"consort/shared/lazyregexp"
+	"consort/shared/siteapi"
 )
 
 // Variables are what a code gets from OAR. It must work in the same way in an array and alone.
@@ -141,4 +142,27 @@ func (s *System) Check(ctx context.Context) []batch.Finding {
 		})
 	}
 	return list
+}
+
+// Idle implements batch.IdleReader. A job gets its memory by cores; see partition.
+func (s *System) Idle(ctx context.Context) (batch.Idle, error) {
+	list, err := s.resources(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	freeCores := map[string]int{}
+	for _, r := range list {
+		if r.isOperating() && r.Jobs == nil {
+			freeCores[r.Node]++
+		}
+	}
+
+	p := partition(list)
+	var parts []siteapi.NodeKind
+	for _, cores := range freeCores {
+		memory := p.MemoryBytes / int64(p.Cores) * int64(cores)
+		parts = append(parts, siteapi.NodeKind{Count: 1, Cores: cores, MemoryBytes: memory})
+	}
+	return batch.Idle{p.Name: parts}, nil
 }
