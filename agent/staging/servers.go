@@ -103,3 +103,13 @@ func (u *Uploader) connectFirst(ctx context.Context, servers []Server) (*session
 	}
 	return sessions[winner], nil
 }
+
+// Check logs in to the SFTP server once and logs out again. It fails with ErrHostKey if the server has another key.
+func (u *Uploader) Check(ctx context.Context) error {
+	s, err := u.connect(ctx)
+	if err != nil {
+		return err
+	}
+	s.close()
+	return nil
+}
