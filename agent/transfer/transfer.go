@@ -1,4 +1,5 @@
-// Package transfer measures and limits the bytes that a site moves. Packages client and staging move them.
+// Package transfer measures and limits the bytes that a site moves, and chooses the proxy for them. Packages client and
+// staging move them.
 package transfer
 
 import (
