@@ -149,6 +149,16 @@ func TestFinalErrors(t *testing.T) {
 	}
 }
 
+// TestMessageCannotBeEncoded: a call that is otherwise repeated fails at once, and sends nothing.
+func TestMessageCannotBeEncoded(t *testing.T) {
+	c, _ := serve(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("got a request for %s, want none", r.URL) })
+	_, err := post[siteapi.Answer](t.Context(), c, ref, "fail", make(chan int), smallTimeout)
+	want := "encode the message for " + path(ref, "fail") + ": json: unsupported type: chan int"
+	if err == nil || err.Error() != want {
+		t.Errorf("posting a channel: got %v, want %q", err, want)
+	}
+}
+
 func TestFailover(t *testing.T) {
 	var second atomic.Int64
 	c, _ := serve(t,
