@@ -48,18 +48,24 @@ func (a *Attempt) trySendIncomplete(ctx context.Context) (upload.Manifest, error
 	if err != nil {
 		return upload.Manifest{}, err
 	}
-	outputs := found.Files
-	if len(outputs) == 0 {
-		return upload.Manifest{IsWhole: true}, nil
-	}
-	if err := a.onDisk().CheckOutputLimits(outputs); err != nil {
+	if err := a.onDisk().CheckOutputLimits(found.Files); err != nil {
 		return upload.Manifest{}, err
 	}
-	var files []job.Output
-	if files, err = a.send(ctx, a.uploader.Send, outputs); err != nil || len(files) == 0 {
-		return upload.Manifest{}, err
+	sent, _, err := a.sendWithManifest(ctx, a.uploader.Send, found.Files)
+	return sent, err
+}
+
+// sendWithManifest is send and sendManifest. It also returns the files with their hashes.
+func (a *Attempt) sendWithManifest(ctx context.Context, send sender, files []job.Output) (upload.Manifest, []job.Output, error) {
+	if len(files) == 0 {
+		return upload.Manifest{IsWhole: true}, nil, nil
 	}
-	return a.sendManifest(ctx, files)
+	files, err := a.send(ctx, send, files)
+	if err != nil || len(files) == 0 {
+		return upload.Manifest{}, nil, err
+	}
+	sent, err := a.sendManifest(ctx, files)
+	return sent, files, err
 }
 
 // sendCheckpoint sends the checkpoint of a part that has ended. An error means that the caller tries again later. If
@@ -95,14 +101,9 @@ func (a *Attempt) trySendCheckpoint(ctx context.Context, stop *job.Failure) (upl
 		return upload.Manifest{}, err
 	}
 
-	sent := upload.Manifest{IsWhole: true}
-	if len(files) > 0 {
-		if files, err = a.send(ctx, a.uploader.SendAndKeep, files); err != nil { // the next part may run here
-			return upload.Manifest{}, err
-		}
-		if sent, err = a.sendManifest(ctx, files); err != nil {
-			return upload.Manifest{}, err
-		}
+	sent, files, err := a.sendWithManifest(ctx, a.uploader.SendAndKeep, files) // the next part may run here
+	if err != nil {
+		return sent, err
 	}
 	end, err := parts.PartStored(ctx, bundle, e, *stop, files)
 	if err == nil {

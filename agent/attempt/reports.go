@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"consort/agent/client"
@@ -29,7 +30,7 @@ type reporter struct {
 	wg        sync.WaitGroup
 
 	mu      sync.Mutex
-	latest  *siteapi.Report // to be sent; nil: none
+	latest  atomic.Pointer[siteapi.Report] // to be sent; nil: none
 	sending bool
 }
 
@@ -63,7 +64,7 @@ func (r *reporter) report(state string, facts siteapi.Facts) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.latest = new(r.lastGiven)
+	r.latest.Store(new(r.lastGiven))
 	if !r.sending {
 		r.sending = true
 		r.wg.Go(r.sendAll)
@@ -73,37 +74,15 @@ func (r *reporter) report(state string, facts siteapi.Facts) {
 // sendAll sends reports until there are no more.
 func (r *reporter) sendAll() {
 	for retry.Sleep(r.ctx, r.a.rt.reportDelay()) == nil {
-		report, ok := r.next()
-		if !ok {
+		r.mu.Lock()
+		report := r.latest.Swap(nil)
+		r.sending = report != nil
+		r.mu.Unlock()
+		if report == nil {
 			return
 		}
-		r.send(r.ctx, report)
+		r.send(r.ctx, *report)
 	}
-}
-
-// next returns the latest report. If there is none, sendAll must end.
-func (r *reporter) next() (siteapi.Report, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.latest == nil {
-		r.sending = false
-		return siteapi.Report{}, false
-	}
-	report := *r.latest
-	r.latest = nil
-	return report, true
-}
-
-// newest returns the latest report, which may be the given one.
-func (r *reporter) newest(older siteapi.Report) siteapi.Report {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.latest == nil {
-		return older
-	}
-	newer := *r.latest
-	r.latest = nil
-	return newer
 }
 
 // send repeats a report until it is answered. A newer one replaces it.
@@ -125,7 +104,7 @@ func (r *reporter) send(ctx context.Context, report siteapi.Report) {
 		if client.IsFinal(err) || pause.Wait(ctx, client.RetryAfter(err)) != nil {
 			return
 		}
-		report = r.newest(report)
+		report = *cmp.Or(r.latest.Swap(nil), &report)
 	}
 }
 

@@ -100,10 +100,11 @@ func asLostOutputs(err error, site string) error {
 	return job.Failf(definition.ClassLost, "site %s has lost outputs of the job: %s", site, failure.Message)
 }
 
-// send sends files by a method of the Uploader, and adds the transfer to the facts.
-func (a *Attempt) send(
-	ctx context.Context, send func(context.Context, job.Outputs) (upload.Sent, error), files []job.Output,
-) ([]job.Output, error) {
+// sender is a method of the Uploader.
+type sender func(context.Context, job.Outputs) (upload.Sent, error)
+
+// send sends files, and adds the transfer to the facts.
+func (a *Attempt) send(ctx context.Context, send sender, files []job.Output) ([]job.Output, error) {
 	sent, err := send(ctx, job.Outputs{Dir: a.onDisk().Work(), Files: files, MayChange: a.record().SharesCopy()})
 	if errors.Is(err, staging.ErrChanged) {
 		a.foundOutputs = nil // the step is repeated without that file

@@ -142,7 +142,7 @@ func CopyVerified(ctx context.Context, dst io.Writer, src *os.File, sha string) 
 	if f, ok := dst.(*os.File); ok && clone(f, src) {
 		dst = io.Discard
 	}
-	got, err := copyAndHash(ctx, dst, src)
+	got, err := CopyAndHash(ctx, dst, src)
 	if err == nil && got != sha {
 		return ErrMismatch
 	}
@@ -153,8 +153,8 @@ type copyBuffer [256 << 10]byte
 
 var copyBuffers = sync.Pool{New: func() any { return new(copyBuffer) }}
 
-// copyAndHash copies a file from its start, and returns its SHA-256.
-func copyAndHash(ctx context.Context, dst io.Writer, src *os.File) (string, error) {
+// CopyAndHash copies a file from its start, and returns its SHA-256.
+func CopyAndHash(ctx context.Context, dst io.Writer, src *os.File) (string, error) {
 	buffer := copyBuffers.Get().(*copyBuffer)
 	defer copyBuffers.Put(buffer)
 

@@ -131,7 +131,7 @@ func (c *Cache) HashData(ctx context.Context, f *os.File) (sha string, size int6
 		}
 		c.cfg.Logger.Info("computing the SHA-256 of a data file", "path", f.Name(), "bytes", version.Size)
 		note.Version = version
-		if note.SHA256, err = copyAndHash(ctx, io.Discard, f); err != nil {
+		if note.SHA256, err = CopyAndHash(ctx, io.Discard, f); err != nil {
 			return "", 0, err
 		}
 	}

@@ -75,7 +75,7 @@ func (s *Stager) mayEverFit() bool {
 // Place puts the inputs into the directory work, after it has made room. If the disk is full all the same, it frees what
 // it has written, so that attempts do not block each other.
 func (s *Stager) Place(ctx context.Context, bundle *definition.Bundle, site *job.Permission, work string) (*Placed, error) {
-	size := s.claimInputs(bundle)
+	size, shown := s.claimInputs(bundle)
 	if s.hasLackedRoom() {
 		defer s.takeRetryTurn(ctx)()
 		if err := jobfile.TryAllocate(s.WorkFolder, s.shortage.bytes+s.DiskNeed().Inputs); job.IsDiskFull(err) {
@@ -83,6 +83,8 @@ func (s *Stager) Place(ctx context.Context, bundle *definition.Bundle, site *job
 		}
 	}
 	s.makeRoomForInput(size)
+	ctx, stop := s.Client.ShowTransfer(ctx, s.Ref(), "fetched", shown)
+	defer stop()
 	placed, err := s.placeAll(ctx, bundle, site, work)
 
 	size = s.placing.Swap(0)

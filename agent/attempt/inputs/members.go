@@ -268,8 +268,5 @@ type diskWriter struct{ io.Writer }
 
 func (w *diskWriter) Write(p []byte) (int, error) {
 	n, err := w.Writer.Write(p)
-	if err != nil {
-		err = job.PreparationFailure(err)
-	}
-	return n, err
+	return n, job.PreparationFailure(err)
 }

@@ -82,8 +82,6 @@ func (s *Stager) placeAll(ctx context.Context, bundle *definition.Bundle, site *
 		})
 	}
 
-	ctx, stop := s.Client.ShowTransfer(ctx, s.Ref(), "fetched", s.inputBytes()+s.folderBytes(bundle))
-	defer stop()
 	s.prefetchInputs(ctx)
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(job.ParallelFetches)
@@ -255,17 +253,6 @@ func (s *Stager) prefetchInputs(ctx context.Context) {
 		}
 	}
 	s.Prefetch(ctx, files)
-}
-
-// inputBytes returns the size of all inputs, or 0 if a URL makes it unknown.
-func (s *Stager) inputBytes() (total int64) {
-	for _, in := range s.Lease.Inputs {
-		if in.URL != "" {
-			return 0
-		}
-		total += in.Size + in.ListSize
-	}
-	return total
 }
 
 // useFile reads a file of a result that has stayed here, or else of the cache.

@@ -70,15 +70,6 @@ func ScriptFolder(ctx context.Context, j *job.Job, b *definition.Bundle) (script
 	return folder, paths, nil
 }
 
-// folderBytes returns the size of a script's folder, for the progress.
-func (s *Stager) folderBytes(b *definition.Bundle) (bytes int64) {
-	folder, _ := FolderOf(s.Job, b) // other codes have none, and placeScript reports a malformed one
-	for _, f := range folder {
-		bytes += f.Size
-	}
-	return bytes
-}
-
 // placeScript fills the working directory of a script. Its files keep their paths, whatever these are.
 func (s *Stager) placeScript(ctx context.Context, b *definition.Bundle, dir string, all []*input, placed *Placed) (err error) {
 	start := time.Now().UTC()

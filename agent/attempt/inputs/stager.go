@@ -4,12 +4,14 @@
 package inputs
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"consort/agent/attempt/job"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/siteapi"
 )
 
 // Stager places the inputs of one attempt, at each of its preparations.
@@ -49,18 +51,24 @@ func (s *Stager) makeRoomForInput(bytes int64) {
 	s.Cache.MakeRoom(need)
 }
 
-// claimInputs keeps the files that are known beforehand in the cache, and returns their size.
-func (s *Stager) claimInputs(bundle *definition.Bundle) (size int64) {
+// claimInputs keeps the files that are known beforehand in the cache, and returns their size. shown is the
+// total for the progress, in which inputs count only if no URL makes their size unknown.
+func (s *Stager) claimInputs(bundle *definition.Bundle) (size, shown int64) {
 	for _, in := range s.Lease.Inputs {
 		s.Cache.Claim(&s.claim, in.SHA256)
 		size += in.Size
+		shown += in.Size + in.ListSize
+	}
+	if slices.ContainsFunc(s.Lease.Inputs, func(in siteapi.Input) bool { return in.URL != "" }) {
+		shown = 0
 	}
 	folder, _ := FolderOf(s.Job, bundle) // other codes have none, and placeScript reports a malformed one
 	for _, f := range folder {
 		s.Cache.Claim(&s.claim, f.SHA256)
 		size += f.Size
+		shown += f.Size
 	}
-	return size
+	return size, shown
 }
 
 // roomInCache returns how much of a folder may enter the cache.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -29,8 +28,7 @@ const maxKeptDefinitions = 32
 
 // Definitions fetches definitions, and keeps small ones in memory. The zero value is ready.
 type Definitions struct {
-	mu   sync.Mutex
-	kept map[string]*definition.Bundle // by digest
+	kept Memo[*definition.Bundle] // by digest
 
 	// What was found in the files of definitions, so that it is not searched again for each job.
 	Folders  Memo[script.Folder]    // by digest
@@ -42,10 +40,7 @@ type Definitions struct {
 // the name of an allowed one.
 func (j *Job) Definition(ctx context.Context) (*definition.Bundle, error) {
 	b, lease := j.Definitions, &j.Lease
-	b.mu.Lock()
-	found := b.kept[lease.Definition.Digest]
-	b.mu.Unlock()
-	if found != nil {
+	if found, isKept := b.kept.Lookup(lease.Definition.Digest); isKept {
 		return found, nil
 	}
 
@@ -75,7 +70,7 @@ func (j *Job) Definition(ctx context.Context) (*definition.Bundle, error) {
 	}
 
 	if isSmall(lease) {
-		b.keep(bundle)
+		b.kept.Set(bundle.Digest, maxKeptDefinitions, bundle)
 	}
 	return bundle, nil
 }
@@ -127,13 +122,4 @@ func isSmall(lease *siteapi.Lease) bool {
 		size += f.Size
 	}
 	return size <= maxKeptBytes
-}
-
-func (b *Definitions) keep(bundle *definition.Bundle) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.kept == nil || len(b.kept) >= maxKeptDefinitions { // starting again is simpler than finding the oldest
-		b.kept = map[string]*definition.Bundle{}
-	}
-	b.kept[bundle.Digest] = bundle
 }

@@ -77,10 +77,10 @@ func (j *Job) PolicyFailure(err error) error {
 	return Failf(definition.ClassSiteConfig, "site %s: %v", j.Site, err)
 }
 
-// PreparationFailure returns the Failure for an error of this machine, such as a full disk.
+// PreparationFailure returns the Failure for an error of this machine, such as a full disk. It is nil for nil.
 func PreparationFailure(err error) error {
-	if errors.Is(err, staging.ErrNotCached) {
-		return err // no failure: the step is repeated, and fetches the file again
+	if err == nil || errors.Is(err, staging.ErrNotCached) { // then the step is repeated, and fetches the file again
+		return err
 	}
 	failure := Failf(definition.ClassSiteTransient, "the site could not prepare the job: %v", err)
 	failure.Cause = err

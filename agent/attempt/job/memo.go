@@ -23,6 +23,14 @@ func (m *Memo[V]) Get(key string, limit int, compute func() (V, error)) (V, erro
 	return value, err
 }
 
+// Lookup returns the value for a key, if there is one.
+func (m *Memo[V]) Lookup(key string) (value V, found bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	value, found = m.values[key]
+	return value, found
+}
+
 // Set stores the value for a key.
 func (m *Memo[V]) Set(key string, limit int, value V) {
 	m.mu.Lock()

@@ -62,10 +62,7 @@ func keptVariables(env []string, d *definition.Definition, site *job.Permission)
 
 // ExpectLaunch writes jobdir.LaunchFile. The command must then empty that file just before it starts the code.
 func ExpectLaunch(dir jobdir.Dir) error {
-	if err := dir.Write(dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")); err != nil {
-		return job.PreparationFailure(err)
-	}
-	return nil
+	return job.PreparationFailure(dir.Write(dir.MetaFile(jobdir.LaunchFile), []byte("the code has not started\n")))
 }
 
 // WriteWrapper completes a program that has its commands and variables, and writes it.
@@ -88,10 +85,7 @@ func WriteWrapper(r *workspace.Ready, p batch.Program) error {
 	if errors.Is(err, batch.ErrProgram) {
 		return job.Failf(definition.ClassDefinition, "%v", err)
 	}
-	if err != nil {
-		return job.PreparationFailure(err)
-	}
-	return nil
+	return job.PreparationFailure(err)
 }
 
 // notice returns how the wrapper asks the code to save its state.

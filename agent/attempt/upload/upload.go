@@ -4,8 +4,6 @@ package upload
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -217,19 +215,7 @@ func hashFile(ctx context.Context, dir jobdir.Dir, path string) (string, error) 
 		return "", fmt.Errorf("hash an output: %w", err)
 	}
 	defer f.Close()
-	sum := sha256.New()
-	buf := make([]byte, 1<<20)
-	for ctx.Err() == nil {
-		n, err := f.Read(buf)
-		sum.Write(buf[:n])
-		if err == io.EOF {
-			return hex.EncodeToString(sum.Sum(nil)), nil
-		}
-		if err != nil {
-			return "", fmt.Errorf("hash an output: %w", err)
-		}
-	}
-	return "", context.Cause(ctx)
+	return staging.CopyAndHash(ctx, io.Discard, f)
 }
 
 // pushFiles sends some of the outputs over SFTP.

@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,10 +49,7 @@ func (e *Empty) planPart(d *definition.Definition, site *job.Permission) (Part, 
 		}
 	}
 
-	if err := batch.RequestNotice(e.Dir.Meta(), ""); err != nil {
-		return p, job.PreparationFailure(err)
-	}
-	return p, nil
+	return p, job.PreparationFailure(batch.RequestNotice(e.Dir.Meta(), ""))
 }
 
 // Step returns how often agent and wrapper look whether the code must stop.
@@ -144,13 +142,5 @@ func (o *OnDisk) placeSavedFile(ctx context.Context, work *os.Root, f siteapi.Fi
 		}
 		return errors.Join(staging.CopyVerified(ctx, dst, src, f.SHA256), dst.Close())
 	})
-	return RestoreFailure(ctx, err)
-}
-
-// RestoreFailure returns what an error in restoring a file means for the attempt, or nil.
-func RestoreFailure(ctx context.Context, err error) error {
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
-	return job.PreparationFailure(err)
+	return cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
 }

@@ -66,10 +66,7 @@ func (r *Ready) Date(inputTime time.Time) error {
 	for i, f := range r.Inputs.Folder {
 		after[f.Path] = -AgeInFolder(r.Inputs.Folder, i)
 	}
-	if err := dateTree(work, ".", func(p string) time.Time { return inputTime.Add(after[p]) }); err != nil {
-		return job.PreparationFailure(err)
-	}
-	return nil
+	return job.PreparationFailure(dateTree(work, ".", func(p string) time.Time { return inputTime.Add(after[p]) }))
 }
 
 // dateTree sets the modification times of everything below a directory, which it opens only once. It sets the access

@@ -27,16 +27,11 @@ func scriptNest(s *definition.Script) string {
 }
 
 // spreadAbove moves the rest of a script's project from script.AboveDir to its places. collectAbove is the reverse.
-func spreadAbove(r *workspace.Ready) (err error) {
+func spreadAbove(r *workspace.Ready) error {
 	s := r.Bundle.Definition.Script
 	if s.Place == "" && r.Lease.Continues == 0 {
 		return nil
 	}
-	defer func() {
-		if err != nil {
-			err = job.PreparationFailure(err)
-		}
-	}()
 	root, err := r.Dir.OpenFolder(r.Dir.Work())
 	if err != nil {
 		return err

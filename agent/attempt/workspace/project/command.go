@@ -78,8 +78,5 @@ func spoolScript(j *job.Job, b *definition.Bundle, argv []string) error {
 	}
 	argv[i] = j.Dir.OwnFile("script/" + filepath.Base(name))
 	_ = j.Dir.Remove(argv[i]) // of an earlier preparation; the next line reports what matters
-	if err := j.Dir.WriteNew(argv[i], text, 0o700); err != nil {
-		return job.PreparationFailure(err)
-	}
-	return nil
+	return job.PreparationFailure(j.Dir.WriteNew(argv[i], text, 0o700))
 }

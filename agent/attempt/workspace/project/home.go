@@ -2,6 +2,7 @@ package project
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -180,7 +181,7 @@ func restoreHome(ctx context.Context, j *job.Job, archive siteapi.File) error {
 		}
 		return unpackHome(home, tar.NewReader(io.NewSectionReader(f, 0, archive.Size)))
 	})
-	return workspace.RestoreFailure(ctx, err)
+	return cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
 }
 
 func unpackHome(home *os.Root, archive *tar.Reader) error {

@@ -71,14 +71,12 @@ func (c *Copy) continueInterrupted(ctx context.Context, r *workspace.Ready, earl
 		return err
 	}
 	if err := spreadAbove(r); err != nil {
-		return err
+		return job.PreparationFailure(err)
 	}
 
 	r.Interrupted = new(c.reportOf(ctx, earlier.dir)) // before the agent itself reads these files
-	if err := repeatChanges(ctx, r, earlier); err != nil || ctx.Err() != nil {
-		return cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
-	}
-	return nil
+	err := repeatChanges(ctx, r, earlier)
+	return cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
 }
 
 // repeatChanges repeats in the prepared working directory what the earlier attempt has written and removed.

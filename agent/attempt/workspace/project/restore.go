@@ -58,7 +58,7 @@ func continuePart(ctx context.Context, r *workspace.Ready, previous *partrecord.
 	if err := restorePart(ctx, r, previous); err != nil {
 		return err
 	}
-	return spreadAbove(r)
+	return job.PreparationFailure(spreadAbove(r))
 }
 
 // restorePart repeats in the prepared working directory what the earlier parts have done.

@@ -83,5 +83,5 @@ func StartAfresh(r *workspace.Ready) error {
 	if err := r.Date(workspace.InputTimeBefore(now)); err != nil {
 		return err
 	}
-	return spreadAbove(r)
+	return job.PreparationFailure(spreadAbove(r))
 }
