@@ -107,3 +107,16 @@ var lacksPMI = lazyregexp.New(`OMPI was not built with SLURM's PMI support`)
 
 // LacksPMI reports whether standard error shows that the site's launcher does not suit the code's MPI library.
 func LacksPMI(stderr []byte) bool { return lacksPMI.Match(stderr) }
+
+
+const texProgram = `\b((pdf|xe|lua)?(la)?tex|latexmk|dvipng|dvips|kpsewhich)`
+
+// missingTeX matches the words of shells, make, Python, Matplotlib and TeX itself.
+var missingTeX = lazyregexp.New(`(^|[\s'"])` + texProgram + `['"]?(: | )(could not be (found|started)|([Cc]ommand )?not found|No such file)|` +
+	`No such file or directory: '` + texProgram + `'|` +
+	`LaTeX Error: File .\S+\.sty' not found|I can't find the format file`)
+
+// LacksTeX reports whether the message or the log of a failed code says that TeX, or a part of it, is not installed.
+func LacksTeX(message string, stderr []byte) bool {
+	return missingTeX.MatchString(message) || missingTeX.MatchString(string(stderr))
+}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"consort/agent/batch"
 	"consort/agent/client"
 	"consort/agent/environment"
@@ -130,3 +132,17 @@ type DiskNeed struct {
 
 // ErrUndecided means that the site's policy neither allows nor refuses a job, because it cannot be read.
 var ErrUndecided = errors.New("the site's policy cannot be read now")
+
+// MakeRoomIn makes room for so many bytes in a directory.
+func (s *Services) MakeRoomIn(dir string, bytes int64) {
+	if s.Cache.SharesDisk(dir) {
+		s.Cache.MakeRoom(bytes)
+	}
+}
+
+// ClearCacheAfter empties the cache if a write of the agent has failed for lack of space, and the cache can be the cause.
+func (s *Services) ClearCacheAfter(err error) {
+	if IsDiskFull(err) && (s.Cache.IsOwnError(err) || s.Cache.SharesDisk(s.WorkFolder)) {
+		s.Cache.Clear(errors.Is(err, unix.EDQUOT))
+	}
+}
