@@ -29,7 +29,7 @@ WORLD_MOVES    := TestMoves|TestStartDuringMove|TestFreeSiteTakesJobsWithPackage
 WORLD_NFS      := NFS
 WORLD_SITES    := TestSlurms|TestCutUpload|TestRebound
 WORLD_BROWSER  := TestBrowser|TestPortalOfOpus
-WORLD_UPGRADES := TestReleases|TestStudyOfTwoDays
+WORLD_UPGRADES := TestReleases|TestReleasedStages|TestStudyOfTwoDays
 WORLD_CLIENTS  := TestKeycloak|TestSchemathesis|TestGenerated
 WORLD_LARGE    := $(WORLD_FAULTS)|$(WORLD_HISTORY)|$(WORLD_MEMORY)|$(WORLD_STEADY)|$(WORLD_WAYS)|$(WORLD_NFS)|$(WORLD_SITES)
 

@@ -1,6 +1,8 @@
 package testenv
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -36,12 +38,29 @@ func (r Release) Version() string { return r.Commit[:min(8, len(r.Commit))] }
 // Programs builds the release from the repository's history, with the Makefile that it had.
 func (r Release) Programs(t testing.TB) Programs {
 	t.Helper()
+	return r.build(t, "release-"+r.Commit)
+}
+
+// PatchedAgent builds the release's agent with failpoints. The patch is a file that adds further ones.
+func (r Release) PatchedAgent(t testing.TB, patch string) string {
+	t.Helper()
+	text, err := os.ReadFile(patch)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.build(t, fmt.Sprintf("release-%s-patch-%.8x", r.Commit, sha256.Sum256(text)), patch).Agent
+}
+
+func (r Release) build(t testing.TB, name string, args ...string) Programs {
+	t.Helper()
 	Need(t, "git", "make", "tar")
 	if exec.Command("git", "-C", RepositoryPath("."), "cat-file", "-e", r.Commit+"^{commit}").Run() != nil {
 		Skip(t, "needs commit "+r.Version()+" in the repository's history: run git fetch --unshallow")
 	}
 
-	return buildOnce(t, "release-"+r.Commit, func(dir string) error {
-		return run(exec.Command(RepositoryPath("scripts/build-release"), r.Commit, dir))
+	return buildOnce(t, name, func(dir string) error {
+		cmd := exec.Command(RepositoryPath("scripts/build-release"), r.Commit, dir)
+		cmd.Args = append(cmd.Args, args...)
+		return run(cmd)
 	})
 }
