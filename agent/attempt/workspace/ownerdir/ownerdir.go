@@ -135,7 +135,9 @@ func (w *Workspace) Written(context.Context, *definition.Bundle, *workspace.OnDi
 }
 
 func (w *Workspace) Observe(_ context.Context, e *workspace.Ended) {
-	e.Unobserved = "the job ran in place"
+	if e.Start != nil { // otherwise it has failed in its preparation
+		e.Unobserved = "the job ran in place"
+	}
 }
 
 func (w *Workspace) Collect(ctx context.Context, b *definition.Bundle, e *workspace.Ended) (workspace.Collected, error) {
