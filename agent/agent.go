@@ -18,7 +18,7 @@
 // systems.
 //
 // While no coordinator answers, jobs continue to run: package client repeats its calls, and polls are repeated, too.
-// Only a lease can set a limit to this, see contact.go in package attempt.
+// Only a lease can set a limit to this, see endWithoutContact in package attempt.
 package agent
 
 import (

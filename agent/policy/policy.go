@@ -1,7 +1,7 @@
 // Package policy decides whether a site runs a job, by the rules in policy.toml. A job runs only if a rule allows it:
 // Policy.Match returns the rule, or a Refusal. Only the site's administrator can change the file.
 //
-// Package agent reads the file again when it changes, and package attempt enforces the limits on outputs.
+// Package agent reads the file again when it changes, and package workspace enforces the limits on outputs.
 package policy
 
 import (

@@ -60,6 +60,12 @@ var rules = []rule{
 		forbid(isLeaf, under("coordinator"))},
 	{"in the coordinator, imports go down, so that each layer can be understood without those above it",
 		checkLayers},
+	{"in the agent, imports go down too", checkAgentLayers},
+	{"only the loop saves the record of an attempt, so its parts and the slots must not know the journal",
+		forbid(either(below("agent/attempt"), under("agent/slots")), exactly("agent/journal"))},
+	{"the loop of an attempt must not ask what kind of job it has: package steps chooses",
+		both(forbid(outside("agent/attempt/steps"), below("agent/attempt/launch")),
+			forbid(without(outside("agent/attempt/steps"), under("agent/attempt/workspace")), below("agent/attempt/workspace")))},
 	{"the agent runs on login nodes, so it must be small: without database, Raft and web server",
 		forbidLinking(module+"/cmd/consort-agent",
 			"github.com/hashicorp/raft", "github.com/dgraph-io/badger/v4", "github.com/gofiber/fiber/v2", "html/template")},
@@ -92,6 +98,33 @@ var layers = [][]string{
 		"coordinator/state/scan", "coordinator/preview", "coordinator/openid/openidtest"},
 }
 
+// agentLayers are the packages of the agent from top to bottom.
+var agentLayers = [][]string{
+	{"agent/personal"},
+	{"agent/doctor"},
+	{"agent/allow"},
+	{"agent"},
+	{"agent/attempt", "agent/attempt/trial"},
+	{"agent/attempt/live", "agent/attempt/upload"},
+	{"agent/attempt/steps"},
+	{"agent/attempt/launch/wrapper", "agent/attempt/launch/jobscript"},
+	{"agent/attempt/launch"},
+	{"agent/attempt/workspace/ownerdir"},
+	{"agent/attempt/workspace/published", "agent/attempt/workspace/project"},
+	{"agent/attempt/workspace"},
+	{"agent/attempt/inputs", "agent/attempt/observe"},
+	{"agent/attempt/job"},
+	{"agent/attempt/jobdir", "agent/slots", "agent/suspect", "agent/software", "agent/environment"},
+	{"agent/login", "agent/stay", "agent/kept", "agent/systemd", "agent/inplace", "agent/journal"},
+	{"agent/batch/slurm", "agent/batch/pbs", "agent/batch/oar", "agent/batch/gridengine", "agent/batch/htcondor",
+		"agent/batch/local"},
+	{"agent/batch/program"},
+	{"agent/batch"},
+	{"agent/client", "agent/staging"},
+	{"agent/jobfile", "agent/transfer", "agent/policy", "agent/audit", "agent/status", "agent/unpack",
+		"agent/partrecord", "agent/journal/wal", "agent/batch/outlook", "agent/attempt/cause", "agent/attempt/sharing"},
+}
+
 // apiLayers are the packages of coordinator/api from top to bottom. "routes" stands for all other packages there,
 // which must not import each other.
 var apiLayers = []string{
@@ -115,6 +148,25 @@ func checkLayers(g importGraph) []string {
 		case a < 0:
 			broken = append(broken, from+" has no layer: add it to layers in this test")
 		case a > b || a == b && !(under("coordinator/api")(from) && apiLayer(from) < apiLayer(to)):
+			broken = append(broken, from+" imports "+to)
+		}
+	}
+	return broken
+}
+
+// checkAgentLayers is checkLayers for the agent, whose packages for tests may import any other.
+func checkAgentLayers(g importGraph) []string {
+	layerOf := func(path string) int {
+		name := strings.TrimPrefix(path, module+"/")
+		return slices.IndexFunc(agentLayers, func(l []string) bool { return slices.Contains(l, name) })
+	}
+	forTests := func(path string) bool { return strings.HasSuffix(path, "test") }
+
+	var broken []string
+	for from, to := range edges(g, without(under("agent"), forTests), under("agent")) {
+		if layerOf(from) < 0 || layerOf(to) < 0 {
+			broken = append(broken, from+" or "+to+" has no layer: add it to agentLayers in this test")
+		} else if layerOf(from) >= layerOf(to) {
 			broken = append(broken, from+" imports "+to)
 		}
 	}
@@ -148,6 +200,12 @@ func under(path string) predicate { return external(strings.TrimSuffix(module+"/
 func outside(path string) predicate {
 	return func(p string) bool { return under("")(p) && !under(path)(p) && !under("scripts")(p) }
 }
+
+func exactly(path string) predicate { return func(p string) bool { return p == module+"/"+path } }
+
+func below(path string) predicate { return without(under(path), exactly(path)) }
+
+func without(p, q predicate) predicate { return func(path string) bool { return p(path) && !q(path) } }
 
 func either(p, q predicate) predicate { return func(path string) bool { return p(path) || q(path) } }
 
@@ -336,6 +394,12 @@ func TestImportRules(t *testing.T) {
 		{api + "/uws", api + "/jsonapi", "imports go down"},
 		{api + "/httperror", api + "/request", "imports go down"},
 		{"consort/coordinator/novel", state, "has no layer"},
+		{"consort/agent/attempt/workspace", "consort/agent/attempt", "go down too"},
+		{"consort/agent/attempt/workspace/published", "consort/agent/attempt/workspace/project", "go down too"},
+		{"consort/agent/novel", "consort/agent/policy", "has no layer"},
+		{"consort/agent/attempt/launch", "consort/agent/journal", "must not know the journal"},
+		{"consort/agent/attempt", "consort/agent/attempt/launch/jobscript", "package steps chooses"},
+		{"consort/agent/attempt", "consort/agent/attempt/workspace/project", "package steps chooses"},
 		{"consort/agent", "html/template", "login nodes"},
 		{"consort/agent", "consort/docs", "only the help pages"},
 		{"github.com/spf13/cobra", "github.com/dgraph-io/badger/v4",

@@ -117,23 +117,28 @@ func isSource(file string) bool {
 		filepath.Ext(name))
 }
 
-// TestLayersAreDocumented compares the table of layers with the layers that TestImportsGoDown enforces.
+// TestLayersAreDocumented compares the tables of layers with the layers that TestImportsGoDown enforces.
 func TestLayersAreDocumented(t *testing.T) {
 	const page = "docs/developers/architecture.md"
 	_, section, _ := strings.Cut(readPage(t, page), "\n## Layers\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 
+	ofCoordinator, ofAgent, _ := strings.Cut(section, "| layer | packages in `agent/`")
 	documented := map[string]string{}
-	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| ([^|]+) \|`).FindAllStringSubmatch(section, -1) {
-		for name := range strings.SplitSeq(row[2], ", ") {
-			documented[path.Join("coordinator", strings.Trim(name, "`"))] = row[1]
+	for folder, table := range map[string]string{"coordinator": ofCoordinator, "agent": ofAgent} {
+		for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| ([^|]+) \|`).FindAllStringSubmatch(table, -1) {
+			for name := range strings.SplitSeq(row[2], ", ") {
+				documented[path.Join(folder, strings.Trim(name, "`"))] = row[1]
+			}
 		}
 	}
 
 	enforced := map[string]string{}
-	for i, layer := range layers {
-		for _, name := range layer {
-			enforced[name] = strconv.Itoa(i + 1)
+	for _, all := range [][][]string{layers, agentLayers} {
+		for i, layer := range all {
+			for _, name := range layer {
+				enforced[name] = strconv.Itoa(i + 1)
+			}
 		}
 	}
 	if diff := cmp.Diff(enforced, documented); diff != "" {

@@ -1,4 +1,4 @@
-// Package progress reads what a code writes into its progress file, and formats it as text. Package agent/attempt sends
+// Package progress reads what a code writes into its progress file, and formats it as text. Package attempt/live sends
 // it to the coordinators, and coordinator/attempts keeps it.
 package progress
 
