@@ -80,6 +80,7 @@ type Attempt struct {
 
 	wake      chan struct{} // a value after a change of the batch job, or a new order
 	confirmed chan struct{} // closed when the coordinators have confirmed the lease
+	confirm   sync.Once
 }
 
 // Accept writes a lease to the journal and returns its attempt. The caller must call Run, and, if Unconfirmed returns
@@ -138,16 +139,16 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 
 	a := &Attempt{
 		job: j, rt: rt, leaseText: entry.Lease, turn: rt.order.Join(j.Lease.Created), queue: queueFactsOf(r), recovered: true,
-		wake: make(chan struct{}, 1), confirmed: make(chan struct{}),
+		wake: make(chan struct{}, 1), confirmed: make(chan struct{}), endStep: func(error) {},
 	}
 	a.current.Store(r)
-	a.job.Installer = a.installHooks()
+	j.Installer = a.installHooks()
 	a.steps = steps.New(j, a.turn)
 	a.steps.Resume(r.Prepared, r.Plan)
 	a.Live = live.New(a.steps, func() (*workspace.OnDisk, bool) { return a.onDisk(), a.stage() == journal.Running })
 	a.uploader = &upload.Uploader{Job: j, Node: func() string { return a.record().UploadNode }, SaveNode: a.saveUploadNode}
 	if r.Stage != journal.Leased {
-		close(a.confirmed)
+		a.Confirm()
 		a.uploader.Resume()
 	}
 	return a, nil
@@ -210,9 +211,7 @@ func (a *Attempt) setOrder(o order) {
 		return
 	}
 	a.order = o
-	if a.endStep != nil {
-		a.endStep(errEndRequested)
-	}
+	a.endStep(errEndRequested)
 	a.wakeUp()
 }
 
@@ -241,15 +240,7 @@ func (a *Attempt) awaitWake(ctx context.Context) error {
 }
 
 // Confirm lets the attempt submit its job, because the coordinators have confirmed the lease.
-func (a *Attempt) Confirm() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	select {
-	case <-a.confirmed:
-	default:
-		close(a.confirmed)
-	}
-}
+func (a *Attempt) Confirm() { a.confirm.Do(func() { close(a.confirmed) }) }
 
 // Unconfirmed reports whether the coordinators must still confirm the lease. The caller then calls Confirm or Forget.
 func (a *Attempt) Unconfirmed() bool {

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -127,26 +128,21 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 
 // reportStatus reports to the coordinators that the job waits, runs or is suspended. It saves the start of the job.
 func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
-	facts := a.facts()
 	running := s.State == batch.Running || s.State == batch.Suspended || s.State == batch.Ending
 	if running && a.stage() == journal.Submitted {
 		failpoint.Here("agent-after-started")
-		started := s.Start
-		if started.IsZero() {
-			started = now()
-		}
 		err := a.save(journal.Running, a.rt.Journal.PutUnsynced, func(r *record) {
-			r.Facts.Started, r.Facts.Node, r.Facts.Reason = started.UTC(), s.Node, ""
+			r.Facts.Started, r.Facts.Node, r.Facts.Reason = cmp.Or(s.Start.UTC(), now()), s.Node, ""
 		})
 		if err != nil {
 			return err
 		}
-		facts = a.facts()
 	}
 	if s.State == batch.Stuck {
 		a.job.Slot.NoteStuck()
 	}
 
+	facts := a.facts()
 	switch {
 	case s.State == batch.Suspended:
 		facts.Reason = s.Reason

@@ -29,6 +29,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 	a.rt.running.Add(1)
 	defer a.rt.running.Add(-1)
 	defer a.steps.Close()
+	defer a.turn.Leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
 	defer cancel()
@@ -36,8 +37,6 @@ func (a *Attempt) Run(ctx context.Context) error {
 	noteError := retry.Observe(ctx)
 	a.waits.setOutside(retry.Observe(ctx))
 	defer a.waits.setOutside(nil)
-
-	defer a.turn.Leave()
 
 	var pause retry.Backoff
 	for {

@@ -85,7 +85,7 @@ func (a *Attempt) describeWait() string {
 // beginRecall interrupts the attempt's work. The caller holds mu.
 func (a *Attempt) beginRecall() {
 	a.isRecalled = true
-	if a.endStep != nil && isBeforeStart(a.stage()) {
+	if isBeforeStart(a.stage()) {
 		a.endStep(errRecalled)
 	}
 	a.wakeUp()

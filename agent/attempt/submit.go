@@ -44,12 +44,9 @@ func (a *Attempt) submit(ctx context.Context) error {
 		}
 	}
 
-	id, accepted := a.batchJob().Ref().ID, a.batchJob().Accepted()
+	submitted := cmp.Or(a.batchJob().Accepted().UTC(), now())
 	// If a power cut destroys this entry, the job is found by its name.
-	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(r *record) {
-		r.Facts.BatchID = id
-		r.Facts.Submitted = cmp.Or(accepted.UTC(), now())
-	})
+	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(r *record) { r.Facts.Submitted = submitted })
 	if a.rt.IsLocal { // the first copy has the id already
 		return err
 	}

@@ -145,10 +145,7 @@ func (a *Attempt) handleRefusal(ctx context.Context, stage journal.Stage, err er
 	return errors.Join(err, a.save(stage, a.rt.Journal.PutUnsynced, dropFinal))
 }
 
-// maxLogTries is how often the agent tries to read its logs.
-const maxLogTries = 8
-
-// maxIncompleteTries is how often the agent tries to send the outputs of a job that did not succeed.
+// maxIncompleteTries is how often the agent tries to send the outputs of such a job, and likewise its logs.
 const maxIncompleteTries = 8
 
 // sendIncompleteOutputs sends the outputs that exist of a job that did not succeed. An error means that the caller
@@ -257,7 +254,7 @@ func (a *Attempt) factsWithLogs(ctx context.Context, sent upload.Manifest) (site
 			return siteapi.Facts{}, err
 		}
 		a.logTries++
-		if a.logTries < maxLogTries {
+		if a.logTries < maxIncompleteTries {
 			return siteapi.Facts{}, err
 		}
 		a.job.Notes.Add("the logs are not stored: %v", err)
