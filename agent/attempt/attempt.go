@@ -142,7 +142,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 		wake: make(chan struct{}, 1), confirmed: make(chan struct{}), endStep: func(error) {},
 	}
 	a.current.Store(r)
-	j.Installer = a.installHooks()
+	j.WatchInstall = a.watchInstall
 	a.steps = steps.New(j, a.turn)
 	a.steps.Resume(r.Prepared, r.Plan)
 	a.Live = live.New(a.steps, func() (*workspace.OnDisk, bool) { return a.onDisk(), a.stage() == journal.Running })

@@ -98,11 +98,7 @@ func (a *Attempt) copyEntry() error {
 	if a.rt.IsLocal { // the submit follows at once, so one copy is enough
 		entry.BatchID = ids.BatchName(a.job.Lease.Job, a.job.Lease.Epoch)
 	}
-	data, err := json.Marshal(entry)
-	if err != nil {
-		return fmt.Errorf("encode the copy of the journal entry: %w", err)
-	}
-	if err := a.job.Dir.Write(a.job.Dir.OwnFile(jobdir.AttemptFile), data); err != nil {
+	if err := a.job.Dir.WriteOwn(jobdir.AttemptFile, entry); err != nil {
 		return fmt.Errorf("write the copy of the journal entry: %w", err)
 	}
 	return nil
@@ -153,15 +149,12 @@ func fromFolder(rt *Runtime, ref siteapi.AttemptRef, stage journal.Stage) (*Atte
 	entry.BatchID = "" // the job is looked for by its name
 	a, err := FromEntry(rt, entry)
 	if err != nil {
-		data, err := json.Marshal(siteapi.Lease{Job: ref.Job, Epoch: ref.Epoch})
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrLease, err)
-		}
-		if a, err = FromEntry(rt, journal.Entry{Job: ref.Job, Epoch: ref.Epoch, Stage: stage, Lease: data}); err != nil {
-			return nil, err
-		}
+		lease := fmt.Appendf(nil, `{"job":%q,"epoch":%d}`, ref.Job, ref.Epoch)
+		a, err = FromEntry(rt, journal.Entry{Job: ref.Job, Epoch: ref.Epoch, Stage: stage, Lease: lease})
 	}
-
+	if err != nil {
+		return nil, err
+	}
 	a.amend(func(r *record) { r.MayRun = true })
 	return a, nil
 }

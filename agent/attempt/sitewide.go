@@ -9,6 +9,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
+	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/agent/slots"
 	"consort/agent/suspect"
@@ -74,20 +75,17 @@ func (a *Attempt) changeQueue(change func(*queueFacts)) {
 	change(&a.queue)
 }
 
-// installHooks makes the installation of the job's packages a part of its wait.
-func (a *Attempt) installHooks() *job.InstallHooks {
-	return &job.InstallHooks{
-		Waits: func(since time.Time) {
-			a.changeQueue(func(q *queueFacts) { q.packagesAwaited, q.isInstalling = since, false })
-		},
-		Working: func(is bool) { a.changeQueue(func(q *queueFacts) { q.isInstalling = is }) },
-		Started: func(batchID string) {
-			e := a.auditEvent()
-			e.BatchID = batchID
-			a.rt.Audit.Installing(e)
-		},
-		IsAbandoned: func() bool { return a.currentOrder() != orderNone || a.isRecalling() },
+// watchInstall makes the installation of the job's packages a part of its wait.
+func (a *Attempt) watchInstall(r *environment.Request) (end func()) {
+	r.IsAbandoned = func() bool { return a.currentOrder() != orderNone || a.isRecalling() }
+	r.Working = func(is bool) { a.changeQueue(func(q *queueFacts) { q.isInstalling = is }) }
+	r.Started = func(batchID string) {
+		e := a.auditEvent()
+		e.BatchID = batchID
+		a.rt.Audit.Installing(e)
 	}
+	a.changeQueue(func(q *queueFacts) { q.packagesAwaited = time.Now() })
+	return func() { a.changeQueue(func(q *queueFacts) { q.packagesAwaited, q.isInstalling = time.Time{}, false }) }
 }
 
 // InQueue describes the attempt for the report about its batch queue. ok is false if the attempt has not started, and

@@ -17,6 +17,7 @@ import (
 
 	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
+	"consort/agent/environment"
 	"consort/agent/inplace"
 	"consort/agent/slots"
 	"consort/agent/staging"
@@ -33,16 +34,9 @@ type Job struct {
 	Notes  *Notes
 	Logger *slog.Logger
 	Slot   *slots.Slot
-	// Installer is nil for a trial job, which has no agent that would look after an installation.
-	Installer *InstallHooks
-}
-
-// InstallHooks connect the installation of a job's packages with its attempt.
-type InstallHooks struct {
-	Waits       func(since time.Time) // zero: the job does not wait for its packages any more
-	Working     func(bool)            // this and the others are as in environment.Request
-	Started     func(batchID string)
-	IsAbandoned func() bool
+	// WatchInstall sets the hooks of a request for packages, and is followed by a call of end. It is nil for a trial job,
+	// which has no agent that would look after an installation.
+	WatchInstall func(*environment.Request) (end func())
 }
 
 // Ref returns job and epoch.
@@ -69,15 +63,12 @@ func (j *Job) Values(
 	for _, in := range j.Lease.Inputs {
 		values = values.WithoutText(in.Name)
 	}
-	r, job := j.Lease.Resources, j.ForCode(d)
+	job := j.ForCode(d)
 	return definition.ArgvContext{
-		Job:    definition.JobFacts{ID: job.Job, Label: job.Label, RunLimit: j.Lease.RunLimitSeconds},
-		Values: values,
-		Script: d.Run.Script,
-		Resources: definition.Resources{
-			Nodes: r.Nodes, Tasks: r.Tasks, Cores: r.Cores, GPUs: r.GPUs,
-			MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
-		},
+		Job:       definition.JobFacts{ID: job.Job, Label: job.Label, RunLimit: j.Lease.RunLimitSeconds},
+		Values:    values,
+		Script:    d.Run.Script,
+		Resources: definition.Resources(j.Lease.Resources),
 	}, nil
 }
 

@@ -70,7 +70,7 @@ type Services struct {
 	Silence func() time.Duration
 	// Capabilities returns what one attempt may use in a part of the batch system.
 	Capabilities func(batch.Placement) siteapi.Capabilities
-	// Downtime returns when the site's next planned downtime begins, or zero. It may be nil.
+	// Downtime returns when the site's next planned downtime begins, or zero.
 	Downtime func() time.Time
 	// DiskNeed returns what all attempts of the site need together.
 	DiskNeed func() DiskNeed
@@ -114,14 +114,6 @@ type Permission struct {
 
 	// VariablesOver returns Variables for a script that has those of a login.
 	VariablesOver func(login map[string]string) map[string]string
-}
-
-// NextDowntime returns when the site's next planned downtime begins, or zero.
-func (s *Services) NextDowntime() time.Time {
-	if s.Downtime == nil {
-		return time.Time{}
-	}
-	return s.Downtime()
 }
 
 // DiskNeed is how many bytes attempts may still write to the work folder.

@@ -178,7 +178,7 @@ func notice(r *workspace.Ready) batch.Notice {
 		return batch.Notice{}
 	}
 	p := r.Part
-	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.Step(), Limit: p.Limit, Downtime: r.NextDowntime()}
+	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.Step(), Limit: p.Limit, Downtime: r.Downtime()}
 	n.ToGroup = d.Script != nil
 	n.Latest = n.Downtime.Add(-p.Notice)
 	if p.End != "" {

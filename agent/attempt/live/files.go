@@ -112,7 +112,7 @@ func (v *View) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (siteapi
 	s := &snapshot{View: v, file: files[i], maxBytes: min(q.MaxBytes, siteapi.MaxSnapshot)}
 	var sent *siteapi.SentSnapshot
 	if q.Upload == 0 {
-		err = s.withFile(func(*os.File) error { return nil })
+		err = s.Workspace().Peek(s.file, s.open, func(*os.File) error { return nil })
 	} else {
 		sent, err = s.send(ctx, q.Upload)
 	}
@@ -203,7 +203,7 @@ func (s *snapshot) copyTo(ctx context.Context, to *os.File) (hasChanged bool, _ 
 	if err := to.Truncate(0); err != nil {
 		return false, err
 	}
-	err := s.withFile(func(from *os.File) (err error) {
+	err := s.Workspace().Peek(s.file, s.open, func(from *os.File) (err error) {
 		before := s.file
 		began := time.Now()
 		if before.Size > s.maxBytes {
@@ -221,11 +221,6 @@ func (s *snapshot) copyTo(ctx context.Context, to *os.File) (hasChanged bool, _ 
 		return nil
 	})
 	return hasChanged, err
-}
-
-// withFile opens the job's file. What use reads does not count as a read by the job.
-func (s *snapshot) withFile(use func(*os.File) error) error {
-	return s.Workspace().Peek(s.file, s.open, use)
 }
 
 func (s *snapshot) open() (*os.File, error) {

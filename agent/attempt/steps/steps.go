@@ -64,7 +64,7 @@ func (s *Steps) newKinds(t traits) *kinds {
 	return k
 }
 
-// Load returns the definition. The first call chooses workspace and launch by it, unless Resume has made that choice.
+// Load returns the definition. Its first call chooses workspace and launch, unless Resume has made the same choice.
 func (s *Steps) Load(ctx context.Context) (*definition.Bundle, error) {
 	b, err := s.Definition(ctx)
 	if err != nil {
@@ -84,11 +84,8 @@ func (s *Steps) Resume(p workspace.Prepared, plan launch.Plan) {
 	s.chosen.Store(s.newKinds(traits{isScript: p.Nest != "", isInPlace: p.Start != nil, isJobScript: plan.Slurm != nil}))
 }
 
-// Workspace returns the job's workspace.
 func (s *Steps) Workspace() workspace.Workspace { return s.chosen.Load().workspace }
-
-// Launch returns the job's launch.
-func (s *Steps) Launch() launch.Launch { return s.chosen.Load().launch }
+func (s *Steps) Launch() launch.Launch          { return s.chosen.Load().launch }
 
 // Close releases the job's open files, and its claims on the cache.
 func (s *Steps) Close() {

@@ -38,8 +38,8 @@ type TriedOutput struct {
 	Size int64  `json:"size"`
 }
 
-// Try runs an attempt and keeps its folder. The cache must
-// have all files of the lease, and the lease the values of secrets. What the code prints is copied to log.
+// Try runs an attempt and keeps its folder. The cache must have all files of the lease, and the lease the values of
+// secrets. What the code prints is copied to log.
 //
 // The result is nil if the code did not start. The error is a Failure if a job would have failed.
 func Try(ctx context.Context, site *job.Services, lease siteapi.Lease, log io.Writer, onPrepared func()) (*Tried, error) {

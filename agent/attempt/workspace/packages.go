@@ -54,13 +54,11 @@ func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, s
 		IsAbandoned: func() bool { return true },
 		Working:     func(bool) {}, Started: func(string) {},
 	}
-	if hooks := e.Installer; hooks != nil {
-		request.Working, request.Started, request.IsAbandoned = hooks.Working, hooks.Started, hooks.IsAbandoned
-		hooks.Waits(time.Now())
-		defer hooks.Waits(time.Time{})
+	if e.WatchInstall != nil {
+		defer e.WatchInstall(&request)()
 	}
 	dir, err := e.Environments.Provide(ctx, request)
-	if err != nil && ctx.Err() != nil && e.Installer == nil { // a trial has no agent that would stop the installer
+	if err != nil && ctx.Err() != nil && e.WatchInstall == nil { // a trial has no agent that would stop the installer
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), environment.CancelTime)
 		defer cancel()
 		e.Environments.RemoveUnwanted(ctx, folder)
@@ -133,7 +131,7 @@ func (e *Empty) installFailure(err error) error {
 		return err
 	}
 	log := failure.Log
-	if e.Installer != nil {
+	if e.WatchInstall != nil {
 		log += fmt.Sprintf("consort: the site will try to install the packages again for jobs that start after %s\n",
 			failure.Until.UTC().Format("15:04 UTC"))
 	}

@@ -43,7 +43,7 @@ func (e *Empty) planPart(d *definition.Definition, site *job.Permission) (Part, 
 	if most := siteapi.Lower(wall, site.MaxDuration); most > 0 && most < p.Limit {
 		p.Limit, p.End = most, batch.NoticeWallTime
 	}
-	if start := e.NextDowntime(); !start.IsZero() {
+	if start := e.Downtime(); !start.IsZero() {
 		if most := max(time.Until(start)-p.Notice, d.ShortestPart()).Truncate(time.Second); most < p.Limit {
 			p.Limit, p.End = most, batch.NoticeDowntime
 		}
@@ -58,7 +58,7 @@ func (p Part) Step() time.Duration { return min(max(p.Notice/10, time.Second), 1
 // StopBeforeDowntime requests the notice if a running code would run into a downtime: that was announced after the plan of
 // the part, or the job has waited in the batch queue. It reports whether it has made the request.
 func (o *OnDisk) StopBeforeDowntime(started time.Time) bool {
-	p, start := o.Part, o.NextDowntime()
+	p, start := o.Part, o.Downtime()
 	if start.IsZero() || time.Until(start) > 2*p.Notice || started.Add(p.Limit).Before(start) {
 		return false
 	}

@@ -2,8 +2,6 @@ package workspace
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"path/filepath"
 	"slices"
 
@@ -14,6 +12,7 @@ import (
 	"consort/agent/jobfile"
 	"consort/agent/policy"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
@@ -173,8 +172,7 @@ func (f *Filled) writeConfigs(bundle *definition.Bundle, given definition.ArgvCo
 		if err := f.Dir.WriteNew(filepath.Join(f.Work(), c.File), text, 0o600); err != nil {
 			return nil, job.PreparationFailure(err)
 		}
-		sum := sha256.Sum256(text)
-		configs = append(configs, siteapi.Config{Name: c.File, SHA256: hex.EncodeToString(sum[:]), Size: int64(len(text))})
+		configs = append(configs, siteapi.Config{Name: c.File, SHA256: filelist.Hash(text), Size: int64(len(text))})
 	}
 	return configs[:min(len(configs), siteapi.MaxConfigs)], nil
 }

@@ -32,6 +32,7 @@ func New(t *testing.T) *job.Job {
 	site := &job.Services{
 		Site: "meudon", WorkFolder: t.TempDir(), IsLocal: true, Cache: cache, Definitions: new(job.Definitions), Logger: logger,
 		Capabilities: func(batch.Placement) siteapi.Capabilities { return siteapi.Capabilities{} },
+		Downtime:     func() time.Time { return time.Time{} },
 		DiskNeed:     func() job.DiskNeed { return job.DiskNeed{} },
 	}
 	j := &job.Job{Services: site, Notes: new(job.Notes), Logger: logger, Slot: slots.Unlimited()}

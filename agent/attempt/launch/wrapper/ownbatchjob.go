@@ -158,7 +158,7 @@ func (l *Launch) signInCode(b *definition.Bundle) (string, error) {
 // isNearDowntime reports whether the batch system might hold a shared batch job back until after a planned downtime,
 // because its wall time is longer than the attempt needs.
 func isNearDowntime(r *workspace.Ready) bool {
-	start := r.NextDowntime()
+	start := r.Downtime()
 	return !start.IsZero() && time.Until(start) < r.RunLimit()+time.Hour
 }
 

@@ -94,7 +94,7 @@ func StartAfresh(r *workspace.Ready) error {
 	return job.PreparationFailure(spreadAbove(r))
 }
 
-// useAccount adds the owner's login to a job.Permission, and notes for the record what the job uses.
+// useAccount adds the owner's login to the Permission, and notes for the record what the job uses.
 func useAccount(ctx context.Context, e *workspace.Empty, used []string) error {
 	d, site := e.Bundle.Definition, e.Permission
 	own := d.OwnSite()
@@ -119,7 +119,7 @@ func useAccount(ctx context.Context, e *workspace.Empty, used []string) error {
 	if own.Results != "" || own.InPlace != nil {
 		noteUmask(ctx, e, own, site.Setup.HasAccount())
 	}
-	noteRestartProblem(e, ctx)
+	noteRestartProblem(ctx, e)
 	for _, name := range own.Modules {
 		used = append(used, "the module "+name)
 	}
@@ -136,7 +136,7 @@ func useAccount(ctx context.Context, e *workspace.Empty, used []string) error {
 	return checkResultFolder(&e.OnDisk, d)
 }
 
-func noteRestartProblem(e *workspace.Empty, ctx context.Context) {
+func noteRestartProblem(ctx context.Context, e *workspace.Empty) {
 	if e.RestartProblem == nil {
 		return
 	}
