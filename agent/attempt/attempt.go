@@ -26,6 +26,7 @@ import (
 	"consort/agent/batch/outlook"
 	"consort/agent/journal"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // ErrLease means that a journal entry has no lease that this program can read.
@@ -79,7 +80,7 @@ type Attempt struct {
 	resends         int  // see upload.MaxResends
 
 	wake      chan struct{} // a value after a change of the batch job, or a new order
-	confirmed chan struct{} // closed when the coordinators have confirmed the lease
+	confirmed chan struct{} // closed by Confirm
 	confirm   sync.Once
 }
 
@@ -143,10 +144,11 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	}
 	a.current.Store(r)
 	j.WatchInstall = a.watchInstall
-	a.steps = steps.New(j, a.turn)
+	a.steps = steps.New(j, a.turn, siteAttempts{rt})
 	a.steps.Resume(r.Prepared, r.Plan)
 	a.Live = live.New(a.steps, func() (*workspace.OnDisk, bool) { return a.onDisk(), a.stage() == journal.Running })
 	a.uploader = &upload.Uploader{Job: j, Node: func() string { return a.record().UploadNode }, SaveNode: a.saveUploadNode}
+	a.leaveOrderAfterSubmit()
 	if r.Stage != journal.Leased {
 		a.Confirm()
 		a.uploader.Resume()
@@ -201,7 +203,7 @@ func (a *Attempt) ReportEndAgain() {
 		return // it is being repeated already
 	}
 	a.repeat = true
-	a.wakeUp()
+	wake.Up(a.wake)
 }
 
 func (a *Attempt) setOrder(o order) {
@@ -212,15 +214,7 @@ func (a *Attempt) setOrder(o order) {
 	}
 	a.order = o
 	a.endStep(errEndRequested)
-	a.wakeUp()
-}
-
-// wakeUp wakes the goroutine of Run if it waits for its batch job or an order.
-func (a *Attempt) wakeUp() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
+	wake.Up(a.wake)
 }
 
 func (a *Attempt) currentOrder() order {
@@ -229,17 +223,8 @@ func (a *Attempt) currentOrder() order {
 	return a.order
 }
 
-// awaitWake waits for a change of the batch job, or for news from the coordinators.
-func (a *Attempt) awaitWake(ctx context.Context) error {
-	select {
-	case <-a.wake:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// Confirm lets the attempt submit its job, because the coordinators have confirmed the lease.
+// Confirm lets the attempt submit its job, because the coordinators have confirmed the lease. Before that, nothing is
+// submitted and nothing is reported, because another site may have the lease.
 func (a *Attempt) Confirm() { a.confirm.Do(func() { close(a.confirmed) }) }
 
 // Unconfirmed reports whether the coordinators must still confirm the lease. The caller then calls Confirm or Forget.
@@ -249,16 +234,5 @@ func (a *Attempt) Unconfirmed() bool {
 		return false
 	default:
 		return a.stage() == journal.Leased
-	}
-}
-
-// awaitConfirmation waits until the coordinators have confirmed the lease. Before that, nothing is submitted and nothing
-// is reported, because another site may have the lease.
-func (a *Attempt) awaitConfirmation(ctx context.Context) error {
-	select {
-	case <-a.confirmed:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -295,5 +296,24 @@ func TestShrunkSlotAfterRestart(t *testing.T) {
 		if got := a.rt.Slots.Free().Cores; got != want {
 			t.Errorf("shrunk %v: %d cores are free after a restart, want %d", isShrunk, got, want)
 		}
+	}
+}
+
+// TestRefusedAttemptBlocksNobody: the journal cannot be written, as on a full disk, and the agent keeps running.
+func TestRefusedAttemptBlocksNobody(t *testing.T) {
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	var err error
+	rt.Journal, err = journal.Open(journal.Config{Dir: t.TempDir(), Cluster: "c", Site: "s"})
+	if err != nil || rt.Journal.Close() != nil {
+		t.Fatal(err)
+	}
+
+	_, errCancelled := AcceptCancelled(rt, siteapi.AttemptRef{Job: jobID, Epoch: 1})
+	_, errLeased := Accept(rt, siteapi.Lease{Job: jobID, Epoch: 2})
+	if errCancelled == nil || errLeased == nil {
+		t.Fatalf("got %v and %v, want two errors", errCancelled, errLeased)
+	}
+	if rt.order.Join(time.Now()).NextChange() != nil || rt.Slots.Free().Slots != 4 {
+		t.Error("a later job waits for the refused attempts, want their places and slots to be free")
 	}
 }

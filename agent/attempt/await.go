@@ -17,9 +17,8 @@ import (
 	"consort/shared/failpoint"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
-
-// This file has the stages Submitted and Running, which follow the batch job until it ends or must be ended.
 
 // batchJob returns the attempt's job in the batch system. The first call begins to follow the job.
 func (a *Attempt) batchJob() *batch.Job {
@@ -27,7 +26,7 @@ func (a *Attempt) batchJob() *batch.Job {
 	defer a.mu.Unlock()
 	if a.followed == nil {
 		ref := batch.Ref{ID: a.record().BatchID, Submitted: a.record().Facts.Staged}
-		a.followed = a.rt.Batch.Follow(a.batchSpec(), ref, a.wakeUp)
+		a.followed = a.rt.Batch.Follow(a.batchSpec(), ref, func() { wake.Up(a.wake) })
 	}
 	return a.followed
 }
@@ -49,11 +48,11 @@ func (a *Attempt) renewBatchJob() {
 // leaveBatchJob ends the following of the job.
 func (a *Attempt) leaveBatchJob() {
 	a.mu.Lock()
-	job := a.followed
+	followed := a.followed
 	a.followed = nil
 	a.mu.Unlock()
-	if job != nil {
-		job.Close()
+	if followed != nil {
+		followed.Close()
 	}
 }
 
@@ -69,8 +68,8 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	defer cancel()
 	sendProgress := sync.OnceFunc(func() { background.Go(func() { a.Live.SendProgress(ctx) }) })
 
-	job := a.batchJob()
-	job.MarkSubmitted()
+	followed := a.batchJob()
+	followed.MarkSubmitted()
 	contactCheck := time.NewTimer(0)
 	defer contactCheck.Stop()
 	var downtimeCheck <-chan time.Time
@@ -82,7 +81,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	defer awaitRoom(nil)
 
 	for {
-		seen := job.Verdict()
+		seen := followed.Verdict()
 		if seen.WaitsForRoom {
 			awaitRoom(retry.Expected("waits for free space in the work directory, whose disk or quota is full"))
 		} else {
@@ -192,11 +191,11 @@ func (a *Attempt) ending(ctx context.Context, end batch.Record) func(*record) {
 
 // CurrentUse answers siteapi.AboutUse.
 func (a *Attempt) CurrentUse(ctx context.Context) (siteapi.JobAnswer, error) {
-	job := a.followedJob()
-	if job == nil || a.stage() != journal.Running {
+	followed := a.followedJob()
+	if followed == nil || a.stage() != journal.Running {
 		return siteapi.JobAnswer{}, live.ErrNotRunning
 	}
-	return siteapi.JobAnswer{Use: job.CurrentUse(ctx)}, nil
+	return siteapi.JobAnswer{Use: followed.CurrentUse(ctx)}, nil
 }
 
 // batchSpec describes the job to the batch system.
@@ -208,14 +207,14 @@ func (a *Attempt) stopJob(ctx context.Context) error {
 		return nil
 	}
 
-	job := a.batchJob()
-	job.Cancel()
+	followed := a.batchJob()
+	followed.Cancel()
 	for {
-		if end := job.Verdict().Record; end.Ended {
+		if end := followed.Verdict().Record; end.Ended {
 			a.auditEnd(end)
 			return a.save(a.stage(), a.rt.Journal.PutUnsynced, a.ending(ctx, end))
 		}
-		if err := a.awaitWake(ctx); err != nil {
+		if err := wake.Await(ctx, a.wake); err != nil {
 			return err
 		}
 	}
@@ -265,14 +264,14 @@ var errNoContact = errors.New("the coordinators have been unreachable for too lo
 // whileInContact returns the context for a submit. The submit of a packed job lasts for all its time in the queue, so
 // the context ends with errNoContact when endWithoutContact would cancel the job.
 func (a *Attempt) whileInContact(ctx context.Context) (_ context.Context, stop func()) {
-	limit, job := silenceLimit(&a.job.Lease), a.batchJob()
+	limit, followed := silenceLimit(&a.job.Lease), a.batchJob()
 	if limit <= 0 {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		for retry.Sleep(ctx, min(max(limit-a.rt.Silence(), time.Second), contactCheckInterval)) == nil {
-			if a.rt.Silence() >= limit && !job.Accepted().IsZero() {
+			if a.rt.Silence() >= limit && !followed.Accepted().IsZero() {
 				cancel(errNoContact)
 			}
 		}

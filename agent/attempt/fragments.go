@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"sync"
 
@@ -49,10 +48,10 @@ func OpenFragmentChain(path string) (*FragmentChain, error) {
 	if c.last.Number == 0 {
 		c.last.Series = rand.Text()
 	}
-	if log.Size() > maxChainLog {
-		err = c.shorten()
+	if log.Size() <= maxChainLog {
+		return c, nil
 	}
-	if err != nil {
+	if err := c.shorten(); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
 	return c, nil
@@ -63,8 +62,7 @@ func (c *FragmentChain) shorten() error {
 	if err != nil {
 		return err
 	}
-	one := iter.Seq[[]byte](slices.Values([][]byte{line}))
-	if err := c.log.Compact(one); err != nil {
+	if err := c.log.Compact(slices.Values([][]byte{line})); err != nil {
 		return fmt.Errorf("shorten the log of signed provenance records (the file fragments): %w", err)
 	}
 	return nil

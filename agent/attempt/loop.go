@@ -15,8 +15,6 @@ import (
 	"consort/shared/retry"
 )
 
-// This file leads from stage to stage, and decides what happens after an error.
-
 // errEndRequested ends a step because the coordinators cancelled or forgot the attempt.
 var errEndRequested = errors.New("the coordinators ended the attempt")
 
@@ -40,10 +38,8 @@ func (a *Attempt) Run(ctx context.Context) error {
 
 	var pause retry.Backoff
 	for {
+		a.leaveOrderAfterSubmit()
 		stage := a.stage()
-		if stage != journal.Leased && stage != journal.Submitting {
-			a.turn.Leave()
-		}
 		err := a.step(ctx, stage)
 		switch {
 		case ctx.Err() != nil:

@@ -9,6 +9,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
+	"consort/shared/wake"
 )
 
 // prepareAndConfirm prepares the attempt while the coordinators confirm its lease.
@@ -19,7 +20,7 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 		return err
 	}
 
-	if err := a.awaitConfirmation(ctx); err != nil {
+	if err := wake.Await(ctx, a.confirmed); err != nil {
 		return err
 	}
 
@@ -60,7 +61,7 @@ func (a *Attempt) WaitsForDisk() bool { return a.steps.Inputs.WaitsForDisk() }
 // prepareOnDisk prepares the job's files. While the disk is full, it repeats that, and the user sees why.
 func (a *Attempt) prepareOnDisk(ctx context.Context) (prepared steps.Prepared, err error) {
 	prepare := func() (err error) {
-		prepared, err = a.steps.Prepare(ctx, a.record().Prepared, func(where batch.Placement, isBound bool) {
+		prepared, err = a.steps.Prepare(ctx, func(where batch.Placement, isBound bool) {
 			a.changeQueue(func(q *queueFacts) { q.placement, q.isBound = where, isBound })
 		})
 		return err
@@ -74,7 +75,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (prepared steps.Prepared, e
 
 	a.job.Logger.Warn("the disk is full; trying again", "error", err)
 	a.rt.ClearCacheAfter(err)
-	if err := a.awaitConfirmation(ctx); err != nil {
+	if err := wake.Await(ctx, a.confirmed); err != nil {
 		return prepared, err
 	}
 	defer a.reportReason(ctx, "the site's disk or quota is full")()

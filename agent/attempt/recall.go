@@ -11,6 +11,7 @@ import (
 	"consort/agent/journal"
 	"consort/shared/failpoint"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // A recall asks the site to give an attempt back, unless its code has started. The agent and the wrapper race to create
@@ -88,7 +89,7 @@ func (a *Attempt) beginRecall() {
 	if isBeforeStart(a.stage()) {
 		a.endStep(errRecalled)
 	}
-	a.wakeUp()
+	wake.Up(a.wake)
 }
 
 // isBeforeStart reports whether an attempt in this stage is on its way to the start of its code.
@@ -169,7 +170,7 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 		return err
 	}
 
-	if err := a.awaitConfirmation(ctx); err != nil {
+	if err := wake.Await(ctx, a.confirmed); err != nil {
 		return err
 	}
 

@@ -114,7 +114,8 @@ func (a *Attempt) amend(change func(*record)) {
 	a.current.Store(&r)
 }
 
-// ended returns the job for a step after its end. The caller passes it to keepFindings, also if the step fails.
+// ended returns the job for a step after its end. The caller passes it to keepFindings, also if the step fails, and changes
+// no facts in between.
 func (a *Attempt) ended() *workspace.Ended {
 	r := a.record()
 	return &workspace.Ended{

@@ -8,9 +8,8 @@ import (
 	"consort/agent/environment"
 	"consort/agent/journal"
 	"consort/shared/failpoint"
+	"consort/shared/wake"
 )
-
-// This file has the stages Committed and Closed, and removes an attempt that the coordinators have forgotten.
 
 // awaitForget keeps the attempt's files until the coordinators forget the attempt. If the coordinators were restored
 // from a backup, they may not have its end. Then it is reported again, with all files that are still here.
@@ -44,7 +43,7 @@ func (a *Attempt) reportEndAgain() error {
 	return a.save(stage, a.rt.Journal.PutUnsynced, dropFinal)
 }
 
-// awaitRepeat waits for the coordinators' answer to an attempt that is reported as done. It returns nil after Repeat,
+// awaitRepeat waits for the coordinators' answer to an attempt that is reported as done. It returns nil after ReportEndAgain,
 // and an error after an order such as Forget.
 func (a *Attempt) awaitRepeat(ctx context.Context) error {
 	for {
@@ -55,7 +54,7 @@ func (a *Attempt) awaitRepeat(ctx context.Context) error {
 		if again {
 			return nil
 		}
-		if err := a.awaitWake(ctx); err != nil {
+		if err := wake.Await(ctx, a.wake); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"consort/agent/journal"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // This file tells the coordinators how far an attempt is, and what it waits for.
@@ -141,7 +142,7 @@ func (a *Attempt) reportIfSlow(ctx context.Context, state, doing string) (stop f
 
 	reports := a.startReports(ctx)
 	reports.wg.Go(func() {
-		if retry.Sleep(reports.ctx, slowStage-time.Since(a.slow.since)) != nil || a.awaitConfirmation(reports.ctx) != nil {
+		if retry.Sleep(reports.ctx, slowStage-time.Since(a.slow.since)) != nil || wake.Await(reports.ctx, a.confirmed) != nil {
 			return
 		}
 

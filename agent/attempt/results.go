@@ -20,15 +20,12 @@ import (
 	"consort/shared/siteapi"
 )
 
-// This file has the stages of a job that may have succeeded: Ended, Uploading, Sealed and Committing.
-
 // checkResult decides after the end of the job whether the attempt failed. If it did not, the outputs are uploaded next.
 func (a *Attempt) checkResult(ctx context.Context) error {
 	r := a.record()
 	if r.End == nil {
 		return job.Failf(definition.ClassSiteTransient, "the site has no information on how the job ended")
 	}
-	a.observeReads(ctx)
 	e := a.ended()
 	outputs, err := a.steps.CheckResult(ctx, r.Plan, e)
 	a.keepFindings(e)
@@ -49,7 +46,7 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]job.Output, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.foundOutputs, err = a.onDisk().Whole(found)
+	a.foundOutputs, err = a.onDisk().RequireComplete(found)
 	return a.foundOutputs, err
 }
 
@@ -174,13 +171,6 @@ func (a *Attempt) commit(ctx context.Context) error {
 		return err
 	}
 	return a.finishAnswered(answer, journal.Committed)
-}
-
-// observeReads must come before the files of an ended job are read or moved.
-func (a *Attempt) observeReads(ctx context.Context) {
-	e := a.ended()
-	a.steps.Workspace().Observe(ctx, e)
-	a.keepFindings(e)
 }
 
 func (a *Attempt) collect(ctx context.Context) (workspace.Collected, error) {

@@ -2,10 +2,15 @@ package attempt
 
 import (
 	"crypto/ed25519"
+	"encoding/json"
+	"iter"
+	"slices"
 	"sync/atomic"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/launch"
+	"consort/agent/attempt/workspace"
 	"consort/agent/audit"
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -37,4 +42,33 @@ type Runtime struct {
 
 	running atomic.Int64 // attempts in Run
 	order   launch.Order
+}
+
+// siteAttempts implements workspace.Attempts.
+type siteAttempts struct{ *Runtime }
+
+func (s siteAttempts) PreparedOf(ref siteapi.AttemptRef) workspace.Prepared {
+	entry, isKnown := s.Journal.Get(ref.Job, ref.Epoch)
+	if !isKnown {
+		entry, _ = readEntry(jobdir.Of(s.WorkFolder, ref), ref)
+	}
+	r, _ := recordOf(entry) // what cannot be read stays zero
+	return r.Prepared
+}
+
+func (s siteAttempts) MayStillRun(other siteapi.AttemptRef) bool {
+	entry, isKnown := s.Journal.Get(other.Job, other.Epoch)
+	return isKnown && !slices.Contains([]journal.Stage{journal.Failed, journal.Committed, journal.Closed}, entry.Stage)
+}
+
+func (s siteAttempts) Waiting() iter.Seq2[string, workspace.Prepared] {
+	return func(yield func(string, workspace.Prepared) bool) {
+		for _, entry := range s.Journal.All() {
+			var other record
+			isWaiting := entry.Stage == journal.Submitting || entry.Stage == journal.Submitted
+			if isWaiting && json.Unmarshal(entry.Data, &other) == nil && !yield(entry.Job, other.Prepared) {
+				return
+			}
+		}
+	}
 }

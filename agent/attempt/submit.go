@@ -3,16 +3,12 @@ package attempt
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
-	"slices"
 	"time"
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/launch"
-	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/agent/slots"
@@ -20,8 +16,6 @@ import (
 	"consort/shared/failpoint"
 	"consort/shared/siteapi"
 )
-
-// This file has the stage Submitting: the job gets a slot, and enters the batch system once.
 
 // submit submits the attempt's job to the batch system, unless an earlier try has. The journal has the intention, so
 // that a job is found again whose submit had no answer.
@@ -62,7 +56,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	} else if err != nil {
 		return job.PreparationFailure(err)
 	}
-	if err := a.steps.Workspace().Claim(ctx, a.record().Prepared, neighbours{a.rt.Journal}); err != nil {
+	if err := a.steps.Workspace().Claim(ctx, a.record().Prepared); err != nil {
 		return err
 	}
 
@@ -178,26 +172,6 @@ func (a *Attempt) findJob(ctx context.Context) (bool, error) {
 	return a.batchJob().Find(ctx)
 }
 
-// neighbours implements workspace.Neighbours.
-type neighbours struct{ journal *journal.Journal }
-
-func (n neighbours) MayStillRun(other siteapi.AttemptRef) bool {
-	entry, isKnown := n.journal.Get(other.Job, other.Epoch)
-	return isKnown && !slices.Contains([]journal.Stage{journal.Failed, journal.Committed, journal.Closed}, entry.Stage)
-}
-
-func (n neighbours) Waiting() iter.Seq2[string, workspace.Prepared] {
-	return func(yield func(string, workspace.Prepared) bool) {
-		for _, entry := range n.journal.All() {
-			var other record
-			isWaiting := entry.Stage == journal.Submitting || entry.Stage == journal.Submitted
-			if isWaiting && json.Unmarshal(entry.Data, &other) == nil && !yield(entry.Job, other.Prepared) {
-				return
-			}
-		}
-	}
-}
-
 // maxSlotWait is how long the site keeps a job ready that gets no slot. The running jobs were longer than expected, so
 // the coordinators should decide again whose turn it is.
 const maxSlotWait = 2 * time.Minute
@@ -272,4 +246,11 @@ func (a *Attempt) submitInTurn(ctx context.Context, waiting func(reason string))
 		defer a.limitSlotWait(&a.record().Plan)()
 	}
 	return a.batchJob().Submit(ctx, waiting)
+}
+
+// leaveOrderAfterSubmit lets later jobs pass an attempt that will not be submitted any more.
+func (a *Attempt) leaveOrderAfterSubmit() {
+	if stage := a.stage(); stage != journal.Leased && stage != journal.Submitting {
+		a.turn.Leave()
+	}
 }

@@ -264,3 +264,10 @@ func (a *Attempt) factsWithLogs(ctx context.Context, sent upload.Manifest) (site
 	facts.Logs = logs
 	return facts, nil
 }
+
+// observeReads comes before the files are collected, and is also needed if they are not.
+func (a *Attempt) observeReads(ctx context.Context) {
+	e := a.ended()
+	a.steps.Workspace().Observe(ctx, e)
+	a.keepFindings(e)
+}

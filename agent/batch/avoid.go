@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"consort/shared/lazyregexp"
+	"consort/shared/wake"
 )
 
 const (
@@ -66,7 +67,7 @@ func (t *Tracker) Avoid(all []Avoidance) (avoided []string) {
 	defer t.mu.Unlock()
 	if !slices.Equal(all, t.avoidances) {
 		t.avoidances = all
-		wake(t.redirectWanted)
+		wake.Up(t.redirectWanted)
 	}
 	for _, a := range all {
 		if slices.Contains(t.avoidedBy(Spec{Owner: a.Owner, Placement: Placement{Partition: a.Partition}}), a.Node) {

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"consort/shared/wake"
 )
 
 const (
@@ -42,7 +44,7 @@ func (t *Tracker) Expect(spec Spec) (done func()) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.bursts.expected[spec.Name] = expectation{spec.kind().anywhere(), time.Now().Add(limit), spec.Row}
-		wake(t.submitWanted)
+		wake.Up(t.submitWanted)
 	}
 	expect(maxBurstWait)
 	return func() { expect(burstGap) } // the submit follows, unless the preparation has failed

@@ -11,6 +11,7 @@ import (
 
 	"consort/agent/jobfile"
 	"consort/shared/retry"
+	"consort/shared/wake"
 )
 
 const (
@@ -49,7 +50,7 @@ func (t *Tracker) dueForLook(news map[string]bool) (due []*Job) {
 		if len(news) > 0 && news[j.spec.key()] {
 			j.hasNews = true
 			if t.tickets[j.spec.key()] != nil {
-				wake(t.ticketNews)
+				wake.Up(t.ticketNews)
 			}
 		}
 		switch {
@@ -159,7 +160,7 @@ func (t *Tracker) readFiles(j *Job) {
 	changed := j.update()
 	t.mu.Unlock()
 	if changed {
-		wake(t.queryWanted) // after an end, the accounting has more
+		wake.Up(t.queryWanted) // after an end, the accounting has more
 		j.onChange()
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"consort/shared/wake"
 )
 
 const (
@@ -70,10 +72,10 @@ func (j *Job) noteScriptExit(exit *Exit) {
 	isNew := exit != nil && (j.evidence.exit == nil || !exit.End.Equal(j.evidence.exit.End))
 	if isNew && (j.spec.JobScript.Sweep == "" || len(j.tracker.jobs) <= fewJobs) {
 		j.earlyQueries = endQueries
-		wake(j.tracker.queryWanted)
+		wake.Up(j.tracker.queryWanted)
 	} else if isNew {
 		j.tracker.rowQueries = min(j.tracker.rowQueries+1, endQueries)
-		wake(j.tracker.queryWanted)
+		wake.Up(j.tracker.queryWanted)
 	}
 	j.evidence.exit = exit
 	note(&j.exitSince, exit != nil)

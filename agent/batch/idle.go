@@ -7,6 +7,7 @@ import (
 
 	"consort/agent/batch/outlook"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // minIdleGap is the usual time between two queries of the idle nodes. A long QueryGap makes it longer.
@@ -39,7 +40,7 @@ func (t *Tracker) Idle(where Placement) outlook.Nodes {
 	if reader, ok := t.system.(IdleReader); ok && t.direct {
 		_ = t.queryIdle(context.Background(), reader) // after an error, the idle nodes are unknown
 	}
-	wake(t.idleWanted)
+	wake.Up(t.idleWanted)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,7 +85,7 @@ func (t *Tracker) RefreshIdle() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.idle.isUrgent = true
-	wake(t.idleWanted)
+	wake.Up(t.idleWanted)
 }
 
 // watchIdle asks the batch system for its idle nodes.

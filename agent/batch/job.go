@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"consort/shared/retry"
+	"consort/shared/wake"
 )
 
 // Job is the job of one attempt in the batch system. Its methods may be called at any time.
@@ -101,7 +102,7 @@ func (t *Tracker) add(j *Job) *Job {
 	t.mu.Lock()
 	t.jobs[j.spec.Name] = j
 	t.mu.Unlock()
-	wake(t.queryWanted)
+	wake.Up(t.queryWanted)
 	return j
 }
 
@@ -113,7 +114,7 @@ func (j *Job) Close() {
 	defer t.mu.Unlock()
 	if j.ambiguous && !t.direct {
 		j.closed, j.submitted, j.since = true, true, time.Now()
-		wake(t.queryWanted)
+		wake.Up(t.queryWanted)
 		return
 	}
 	if t.jobs[j.spec.Name] == j {
@@ -181,8 +182,8 @@ func (j *Job) Cancel() {
 	}
 	j.evidence.cancelled, j.submitted = true, true
 	j.tracker.mu.Unlock()
-	wake(j.tracker.packsWanted)
-	wake(j.tracker.queryWanted)
+	wake.Up(j.tracker.packsWanted)
+	wake.Up(j.tracker.queryWanted)
 }
 
 // MarkSubmitted lets the Tracker look for the job, even without an id. If it has no trace, it ends after MaxMissing.
@@ -190,7 +191,7 @@ func (j *Job) MarkSubmitted() {
 	j.tracker.mu.Lock()
 	j.submitted = true
 	j.tracker.mu.Unlock()
-	wake(j.tracker.queryWanted)
+	wake.Up(j.tracker.queryWanted)
 }
 
 // Find reports whether the batch system has the job, after a submit whose answer was lost. It may take a while: a batch
@@ -271,11 +272,9 @@ func (t *Tracker) awaitAnswer(ctx context.Context, wanted chan struct{}, conditi
 		if isTrue {
 			return nil
 		}
-		wake(wanted)
-		select {
-		case <-answered:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		wake.Up(wanted)
+		if err := wake.Await(ctx, answered); err != nil {
+			return err
 		}
 	}
 }
@@ -312,7 +311,7 @@ func (j *Job) setID(id string) {
 	t.mu.Lock()
 	j.ref.ID, j.submitted, j.since, j.goneSince = cmp.Or(id, j.ref.ID), true, time.Now(), time.Time{}
 	t.mu.Unlock()
-	wake(t.queryWanted)
+	wake.Up(t.queryWanted)
 }
 
 // recordWait returns how long after its end a job waits for what the accounting has about it: a tenth of its running

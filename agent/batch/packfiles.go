@@ -13,6 +13,7 @@ import (
 
 	"consort/agent/jobfile"
 	"consort/shared/retry"
+	"consort/shared/wake"
 )
 
 const (
@@ -122,7 +123,7 @@ func (t *Tracker) watchPacks(ctx context.Context) {
 				t.lookForTickets(family, tickets)
 			}
 		}
-		wake(t.runnersWanted)
+		wake.Up(t.runnersWanted)
 
 		pause = 0
 		if len(due) > 0 {

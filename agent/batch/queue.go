@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"consort/shared/wake"
 )
 
 const (
@@ -69,7 +71,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		if t.direct {
 			_, _ = t.queryAccounting(ctx) // it logs the error
 		} else {
-			wake(t.recordWanted)
+			wake.Up(t.recordWanted)
 		}
 		t.updateAll()
 

@@ -3,6 +3,8 @@ package batch
 import (
 	"slices"
 	"time"
+
+	"consort/shared/wake"
 )
 
 // shortestRetry is the shortest time between a refused submit and the next one.
@@ -83,7 +85,7 @@ func (t *Tracker) shortenPauses() {
 	for placement, b := range t.busy {
 		b.until = b.earliest
 		t.busy[placement] = b
-		wake(t.submitWanted)
+		wake.Up(t.submitWanted)
 	}
 	for placement, p := range t.runnerPause {
 		t.runnerPause[placement] = pause{p.earliest, p.earliest}

@@ -14,6 +14,7 @@ import (
 
 	"consort/agent/jobfile"
 	"consort/shared/retry"
+	"consort/shared/wake"
 )
 
 const (
@@ -168,7 +169,7 @@ func (t *Tracker) sendRunners(ctx context.Context) {
 		ids, err := t.submitRunners(ctx, p, plan, max(1, n))
 		calls.add(begun, !Result{Err: err}.isUnanswered())
 		t.noteRunners(p, ids, err, begun, calls.usual)
-		wake(t.queryWanted)
+		wake.Up(t.queryWanted)
 	}
 }
 

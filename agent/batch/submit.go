@@ -9,6 +9,7 @@ import (
 
 	"consort/shared/failpoint"
 	"consort/shared/retry"
+	"consort/shared/wake"
 )
 
 const (
@@ -72,7 +73,7 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	t.submits = append(t.submits, s)
 	t.mu.Unlock()
 	defer t.dropSubmission(s)
-	wake(t.submitWanted)
+	wake.Up(t.submitWanted)
 
 	for {
 		select {
@@ -323,7 +324,7 @@ func (t *Tracker) deliver(s *submission, r Result) {
 		t.noteSubmitted(1)
 	}
 	if j.evidence.cancelled {
-		wake(t.queryWanted)
+		wake.Up(t.queryWanted)
 	}
 	if isFinal {
 		t.submits = slices.DeleteFunc(t.submits, func(other *submission) bool { return other == s })

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"consort/shared/wake"
 )
 
 // ticket is an attempt that waits for a runner.
@@ -203,7 +205,7 @@ func (t *Tracker) writeTicket(k *ticket) error {
 	if err == nil {
 		k.written, k.taken = time.Now(), time.Time{}
 	}
-	wake(t.packsWanted)
+	wake.Up(t.packsWanted)
 	return err
 }
 
@@ -268,7 +270,7 @@ func (t *Tracker) followTaken(j *Job, k *ticket, taken time.Time) {
 	isLost := j.evidence.started == nil && t.tickets[j.spec.key()] == k && time.Since(taken) >= t.cfg.QueryGap
 	t.mu.Unlock()
 	if isStarted {
-		wake(k.news)
+		wake.Up(k.news)
 	} else if isLost {
 		t.replaceTicket(j, k)
 	}
@@ -280,7 +282,7 @@ func (t *Tracker) replaceTicket(j *Job, k *ticket) {
 	isDeleted := errors.Is(err, fs.ErrNotExist)
 	t.mu.Lock()
 	if k.deleted = isDeleted; isDeleted {
-		wake(k.news)
+		wake.Up(k.news)
 	} else if k.losses++; k.losses >= maxFailedStarts {
 		t.refuse(k.pack, "pilot jobs have taken the job "+j.spec.Name+" several times without starting it")
 	}
@@ -312,6 +314,6 @@ func (t *Tracker) ticketsOf(p *pack) []*ticket {
 // announce wakes all jobs that wait for the runners of a pack. The caller holds mu.
 func (t *Tracker) announce(p *pack) {
 	for _, k := range t.ticketsOf(p) {
-		wake(k.news)
+		wake.Up(k.news)
 	}
 }

@@ -167,14 +167,6 @@ func (t *Tracker) Run(ctx context.Context) {
 	}
 }
 
-// wake makes the reader of a channel work now, or once more if it works already.
-func wake(wanted chan struct{}) {
-	select {
-	case wanted <- struct{}{}:
-	default:
-	}
-}
-
 // all returns the jobs that satisfy a condition, which is called with mu held.
 func (t *Tracker) all(condition func(*Job) bool) []*Job {
 	t.mu.Lock()

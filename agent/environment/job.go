@@ -22,6 +22,7 @@ import (
 	"consort/shared/ids"
 	"consort/shared/packages"
 	"consort/shared/usertext"
+	"consort/shared/wake"
 )
 
 //go:embed install.sh
@@ -124,12 +125,7 @@ func (s *Store) follow(ctx context.Context, r *Request, in *Installation, isNew 
 // watch follows a batch job. The channel reports changes of its verdict.
 func (s *Store) watch(spec batch.Spec, ref batch.Ref) (*batch.Job, <-chan struct{}) {
 	changed := make(chan struct{}, 1)
-	job := s.Batch.Follow(spec, ref, func() {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	})
+	job := s.Batch.Follow(spec, ref, func() { wake.Up(changed) })
 	return job, changed
 }
 

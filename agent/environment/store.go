@@ -24,6 +24,7 @@ import (
 	"consort/shared/packages"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 const (
@@ -145,10 +146,7 @@ func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) 
 		Release(r.Attempt)
 	}
 	if r.turn.waiting.Add(-1) == 0 && isAbandoned {
-		select {
-		case s.Abandoned <- struct{}{}:
-		default:
-		}
+		wake.Up(s.Abandoned)
 	}
 	return dir, err
 }

@@ -20,6 +20,7 @@ import (
 	"consort/agent/jobfile"
 	"consort/shared/failpoint"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // askGap is the time between two questions to the coordinators, while there are folders.
@@ -71,10 +72,7 @@ func (k *Folders) add(dir string, a siteapi.KeptAttempt) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.byDir[dir] = a
-	select {
-	case k.added <- struct{}{}:
-	default:
-	}
+	wake.Up(k.added)
 }
 
 // Run removes the folders that the coordinators release, until ctx ends.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // maxHold is how long an attempt keeps its slot while its inputs are fetched.
@@ -160,10 +161,8 @@ func (s *Slot) Await(ctx context.Context) error {
 
 	s.table.Update()
 	for state := s.State(); state.IsAwaited && state.Predecessor == nil; state = s.State() {
-		select {
-		case <-s.news:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := wake.Await(ctx, s.news); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -207,12 +206,5 @@ func (s *Slot) take() {
 	s.turn = held
 	s.predecessor = nil
 	close(s.granted)
-	s.wake()
-}
-
-func (s *Slot) wake() {
-	select {
-	case s.news <- struct{}{}:
-	default:
-	}
+	wake.Up(s.news)
 }

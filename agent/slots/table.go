@@ -11,6 +11,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 const (
@@ -152,7 +153,7 @@ func (t *Table) choosePredecessors(waiting []*Slot, total siteapi.Capacity) {
 			return
 		}
 		s.predecessor = candidates[i]
-		s.wake()
+		wake.Up(s.news)
 		candidates = slices.Delete(candidates, i, i+1)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"consort/agent/transfer"
+	"consort/shared/wake"
 )
 
 // laneWindow is what an SSH channel can have in flight, in bytes.
@@ -107,8 +108,5 @@ func (r *road) release(bytes int64, took time.Duration) {
 	if took > 0 {
 		r.window.Arrived(bytes, took)
 	}
-	select {
-	case r.freed <- struct{}{}:
-	default:
-	}
+	wake.Up(r.freed)
 }

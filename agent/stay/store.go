@@ -29,6 +29,7 @@ import (
 	"consort/agent/staging"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 const (
@@ -188,10 +189,7 @@ func (s *Store) setLocked(ref siteapi.StayRef, r *result) {
 	} else if s.byHash != nil {
 		s.index(ref, r)
 	}
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	wake.Up(s.changed)
 }
 
 func (s *Store) index(ref siteapi.StayRef, r *result) {

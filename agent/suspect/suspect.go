@@ -24,6 +24,7 @@ import (
 	"consort/agent/batch"
 	"consort/shared/failpoint"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 const (
@@ -139,10 +140,7 @@ func (w *Watch) Ended(j Job, failed bool) {
 	if key := (ownerOn{r.machine, j.Owner}); !failed {
 		w.succeeded[key] = later(w.succeeded[key], r.start)
 	} else if n := w.history(j.groups()[0]).failuresInRow(r.machine); minFailures <= n && n <= maxUrgent {
-		select {
-		case w.urgent <- struct{}{}:
-		default:
-		}
+		wake.Up(w.urgent)
 	}
 }
 

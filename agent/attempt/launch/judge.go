@@ -104,10 +104,10 @@ func (p *Plan) HashSeed(dir jobdir.Dir) string {
 // FailureOf does the work of Launch.Judge. What the batch system did to the job counts first, then its exit code.
 func FailureOf(d *definition.Definition, p Plan, e *workspace.Ended, endOfPart func() error) error {
 	end := e.End
-	end.Reason = e.General(end.Reason)
+	end.Reason = e.Generalize(end.Reason)
 	exit, err := batch.ReadExit(e.Dir.Meta())
 	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {
-		return job.Failf(definition.ClassSiteTransient, "%s", e.General(terminal.Text([]byte(exit.Problem()))))
+		return job.Failf(definition.ClassSiteTransient, "%s", e.Generalize(terminal.Text([]byte(exit.Problem()))))
 	}
 	if err := failureOfStart(p, e); err != nil {
 		return err
@@ -167,7 +167,7 @@ func failureOfStart(p Plan, e *workspace.Ended) error {
 		return job.Failf(definition.ClassSiteTransient,
 			"the job hung while starting at site %s, until its wall time ran out; the code did not run", e.Site)
 	case !isLaunched:
-		return softwareFailure(p, e, e.General(cause.OfLaunch(e.Dir.EndOfErrors())))
+		return softwareFailure(p, e, e.Generalize(cause.OfLaunch(e.Dir.EndOfErrors())))
 	}
 	return nil
 }

@@ -25,8 +25,8 @@ import (
 // Launch is one way to start a code, for one attempt. The methods are in the order of their calls. All of them can be
 // repeated, and each call after AwaitTurn may be the first one of a new process.
 type Launch interface {
-	// Admit is called before the workspace is prepared, which can take long.
-	Admit()
+	// Announce is called before the workspace is prepared, which can take long.
+	Announce()
 	// Prepare writes the wrapper.
 	Prepare(ctx context.Context, r *workspace.Ready) (Plan, error)
 	// AwaitTurn waits until the job may be submitted without overtaking another one, and returns the plan for that time.

@@ -79,12 +79,12 @@ func (v *View) visibleFiles(ctx context.Context, q siteapi.JobQuestion) ([]works
 }
 
 func (v *View) searchWritten(ctx context.Context) ([]workspace.WrittenFile, error) {
-	b, err := v.Load(ctx)
+	b, err := v.steps.Load(ctx)
 	if err != nil {
 		return nil, v.WithoutDetails("cannot load the job's definition", err)
 	}
 	on, _ := v.state()
-	return v.Workspace().Written(ctx, b, on)
+	return v.steps.Workspace().Written(ctx, b, on)
 }
 
 const (
@@ -112,7 +112,7 @@ func (v *View) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (siteapi
 	s := &snapshot{View: v, file: files[i], maxBytes: min(q.MaxBytes, siteapi.MaxSnapshot)}
 	var sent *siteapi.SentSnapshot
 	if q.Upload == 0 {
-		err = s.Workspace().Peek(s.file, s.open, func(*os.File) error { return nil })
+		err = s.steps.Workspace().Peek(s.file, s.open, func(*os.File) error { return nil })
 	} else {
 		sent, err = s.send(ctx, q.Upload)
 	}
@@ -203,7 +203,7 @@ func (s *snapshot) copyTo(ctx context.Context, to *os.File) (hasChanged bool, _ 
 	if err := to.Truncate(0); err != nil {
 		return false, err
 	}
-	err := s.Workspace().Peek(s.file, s.open, func(from *os.File) (err error) {
+	err := s.steps.Workspace().Peek(s.file, s.open, func(from *os.File) (err error) {
 		before := s.file
 		began := time.Now()
 		if before.Size > s.maxBytes {

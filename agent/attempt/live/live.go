@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/steps"
 	"consort/agent/attempt/workspace"
@@ -20,11 +21,13 @@ import (
 	"consort/shared/progress"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // View is the view of one attempt. Its methods may be called at any time.
 type View struct {
-	*steps.Steps
+	*job.Job
+	steps *steps.Steps
 	state func() (on *workspace.OnDisk, isRunning bool)
 
 	watched  chan struct{} // a value when a user follows the logs
@@ -34,7 +37,7 @@ type View struct {
 
 // New returns the view of a job. state says how its workspace was prepared, and whether its code runs.
 func New(s *steps.Steps, state func() (on *workspace.OnDisk, isRunning bool)) *View {
-	return &View{Steps: s, state: state, watched: make(chan struct{}, 1)}
+	return &View{Job: s.Job, steps: s, state: state, watched: make(chan struct{}, 1)}
 }
 
 func (v *View) isRunning() bool {
@@ -43,12 +46,7 @@ func (v *View) isRunning() bool {
 }
 
 // Watch asks for the growing logs, because a user follows them.
-func (v *View) Watch() {
-	select {
-	case v.watched <- struct{}{}:
-	default:
-	}
-}
+func (v *View) Watch() { wake.Up(v.watched) }
 
 // Watched has a value after a call of Watch. The attempt then calls SendLogs.
 func (v *View) Watched() <-chan struct{} { return v.watched }
@@ -115,7 +113,7 @@ func (v *View) follow(ctx context.Context, name string) {
 // readChunk reads the next bytes of a log from offset. If offset is negative or after the end, it starts near the
 // end. A missing log is empty.
 func (v *View) readChunk(name string, offset int64) (chunk []byte, at int64, err error) {
-	f, log, err := v.Launch().OpenLog(name)
+	f, log, err := v.steps.Launch().OpenLog(name)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, jobfile.ErrIrregular) {
 		return nil, max(0, offset), nil
 	}

@@ -11,7 +11,7 @@ import (
 	"consort/shared/siteapi"
 )
 
-func newView(t *testing.T) *View { return New(steps.New(jobtest.New(t), nil), nil) }
+func newView(t *testing.T) *View { return New(steps.New(jobtest.New(t), nil, nil), nil) }
 
 func TestReadChunk(t *testing.T) {
 	a := newView(t)

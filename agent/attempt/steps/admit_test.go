@@ -17,7 +17,7 @@ import (
 func TestLimitOfPartitionAllowsRetry(t *testing.T) {
 	has := siteapi.Capabilities{Nodes: 4, Limits: siteapi.JobLimits{Nodes: 1}}
 	for nodes, want := range map[int]definition.Class{2: definition.ClassSiteTransient, 5: definition.ClassSiteConfig} {
-		a := New(jobtest.New(t), nil)
+		a := New(jobtest.New(t), nil, nil)
 		a.Capabilities = func(batch.Placement) siteapi.Capabilities { return has }
 		a.Lease.Resources = siteapi.Resources{Nodes: nodes}
 		var failure *job.Failure
@@ -54,7 +54,7 @@ func TestDefinitionLimits(t *testing.T) {
 		"a longer time": {func(l *siteapi.Lease) { l.RunLimitSeconds = 61 }, false},
 		"no run limit":  {func(l *siteapi.Lease) { l.RunLimitSeconds = 0 }, false},
 	} {
-		a := New(jobtest.New(t), nil)
+		a := New(jobtest.New(t), nil, nil)
 		c.change(&a.Lease)
 		var failure *job.Failure
 		if err := a.checkDefinitionLimits(d); errors.As(err, &failure) == c.allowed {

@@ -28,7 +28,7 @@ func newEnded(t *testing.T) *workspace.Ended {
 // judge judges a published code that the wrapper has started.
 func judge(t *testing.T, e *workspace.Ended, end batch.Record, d *definition.Definition) error {
 	e.End = end
-	return New(e.Job, nil).Judge(t.Context(), &definition.Bundle{Definition: d}, launch.Plan{}, e)
+	return New(e.Job, nil, nil).Judge(t.Context(), &definition.Bundle{Definition: d}, launch.Plan{}, e)
 }
 
 func TestFailureOf(t *testing.T) {

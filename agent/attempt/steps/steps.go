@@ -31,8 +31,9 @@ type Steps struct {
 	*job.Job
 	Inputs *inputs.Stager
 
-	turn   *launch.Turn
-	chosen atomic.Pointer[kinds]
+	attempts workspace.Attempts
+	turn     *launch.Turn
+	chosen   atomic.Pointer[kinds]
 }
 
 // kinds is a choice of workspace and launch.
@@ -44,9 +45,9 @@ type kinds struct {
 
 type traits struct{ isScript, isInPlace, isJobScript bool }
 
-// New returns the steps of a job that has a place in the site's order of submits.
-func New(j *job.Job, turn *launch.Turn) *Steps {
-	s := &Steps{Job: j, Inputs: &inputs.Stager{Job: j}, turn: turn}
+// New returns the steps of a job. Only scripts need attempts, so a trial job has none.
+func New(j *job.Job, turn *launch.Turn, attempts workspace.Attempts) *Steps {
+	s := &Steps{Job: j, Inputs: &inputs.Stager{Job: j}, turn: turn, attempts: attempts}
 	s.chosen.Store(s.newKinds(traits{})) // these have nothing to do before the definition is known
 	return s
 }
@@ -54,9 +55,9 @@ func New(j *job.Job, turn *launch.Turn) *Steps {
 func (s *Steps) newKinds(t traits) *kinds {
 	k := &kinds{t, published.New(s.Inputs), &wrapper.Launch{Job: s.Job, Turn: s.turn}}
 	if t.isInPlace {
-		k.workspace = ownerdir.New(s.Inputs)
+		k.workspace = ownerdir.New(s.Inputs, s.attempts)
 	} else if t.isScript {
-		k.workspace = project.New(s.Inputs)
+		k.workspace = project.New(s.Inputs, s.attempts)
 	}
 	if t.isJobScript {
 		k.launch = &jobscript.Launch{Job: s.Job, Turn: s.turn}
@@ -64,7 +65,8 @@ func (s *Steps) newKinds(t traits) *kinds {
 	return k
 }
 
-// Load returns the definition. Its first call chooses workspace and launch, unless Resume has made the same choice.
+// Load returns the definition, and chooses workspace and launch by it. A job's definition never changes, so only the
+// first call can replace the kinds that New or Resume has set.
 func (s *Steps) Load(ctx context.Context) (*definition.Bundle, error) {
 	b, err := s.Definition(ctx)
 	if err != nil {
@@ -79,7 +81,7 @@ func (s *Steps) Load(ctx context.Context) (*definition.Bundle, error) {
 }
 
 // Resume chooses by what an earlier process has prepared, because a job must be able to end while its definition cannot be
-// fetched. Load corrects the choice if the record is that of an older agent, or was changed in the attempt's directory.
+// fetched. The record of an older agent may not show the kinds; then Load corrects the choice.
 func (s *Steps) Resume(p workspace.Prepared, plan launch.Plan) {
 	s.chosen.Store(s.newKinds(traits{isScript: p.Nest != "", isInPlace: p.Start != nil, isJobScript: plan.Slurm != nil}))
 }
@@ -100,11 +102,9 @@ type Prepared struct {
 	Facts     siteapi.Facts // only those of the preparation
 }
 
-// Prepare writes everything that the job needs to the attempt's directory. It can be repeated; earlier is the result of
-// the last call, or zero. It calls admitted as soon as the site's policy has said where the job will wait.
-func (s *Steps) Prepare(
-	ctx context.Context, earlier workspace.Prepared, admitted func(where batch.Placement, isBound bool),
-) (p Prepared, err error) {
+// Prepare writes everything that the job needs to the attempt's directory. It can be repeated. It calls admitted
+// as soon as the site's policy has said where the job will wait.
+func (s *Steps) Prepare(ctx context.Context, admitted func(where batch.Placement, isBound bool)) (p Prepared, err error) {
 	s.Inputs.Begin()
 	defer func() {
 		if err != nil {
@@ -116,21 +116,21 @@ func (s *Steps) Prepare(
 	if err != nil {
 		return p, err
 	}
-	s.Launch().Admit()
+	s.Launch().Announce()
 	site, err := s.admit(ctx, b.Definition)
 	if err != nil {
 		return p, err
 	}
 	admitted(site.Placement, b.Definition.OwnSite().Name != "")
 
-	ready, err := s.Workspace().Prepare(ctx, b, site, earlier)
+	ready, err := s.Workspace().Prepare(ctx, b, site)
 	if err != nil {
 		return p, err
 	}
 	if p.Plan, err = s.Launch().Prepare(ctx, ready); err != nil {
 		return p, err
 	}
-	if p.Workspace, err = s.Workspace().Seal(ctx, ready); err != nil {
+	if p.Workspace, err = s.Workspace().EndPreparation(ctx, ready); err != nil {
 		return p, err
 	}
 
@@ -142,6 +142,7 @@ func (s *Steps) Prepare(
 
 // CheckResult returns the outputs of an ended job, or why it has failed: by how it ended, and then by its outputs.
 func (s *Steps) CheckResult(ctx context.Context, p launch.Plan, e *workspace.Ended) (_ []job.Output, err error) {
+	s.Workspace().Observe(ctx, e)
 	defer func() {
 		err = launch.ExcuseLane(e, err)
 		s.clearCacheAfterRun(err)
@@ -162,7 +163,7 @@ func (s *Steps) CheckResult(ctx context.Context, p launch.Plan, e *workspace.End
 	if err != nil {
 		return nil, err
 	}
-	return e.Whole(found)
+	return e.RequireComplete(found)
 }
 
 // Judge returns the Failure that follows from the end of the job, or nil.

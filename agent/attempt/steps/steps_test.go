@@ -32,7 +32,7 @@ func TestChoiceSurvivesRestart(t *testing.T) {
 	} {
 		j := jobtest.New(t)
 		workspacetest.Script(t, j, "true", c.text)
-		loaded, resumed := New(j, nil), New(j, nil)
+		loaded, resumed := New(j, nil, nil), New(j, nil, nil)
 		loaded.Resume(workspace.Prepared{}, launch.Plan{}) // says nothing, like the record of an older agent
 		if _, err := loaded.Load(t.Context()); err != nil {
 			t.Fatal(err)

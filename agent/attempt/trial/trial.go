@@ -20,6 +20,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/slots"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // Failure is the error of a job that would have failed.
@@ -36,7 +37,7 @@ type run struct {
 func newRun(site *job.Services, lease siteapi.Lease) *run {
 	dir := jobdir.Dir(filepath.Join(site.WorkFolder, "job"))
 	j := &job.Job{Services: site, Lease: lease, Dir: dir, Notes: new(job.Notes), Logger: site.Logger, Slot: slots.Unlimited()}
-	return &run{Steps: steps.New(j, new(launch.Order).Join(lease.Created)), wake: make(chan struct{}, 1)}
+	return &run{Steps: steps.New(j, new(launch.Order).Join(lease.Created), nil), wake: make(chan struct{}, 1)}
 }
 
 func (r *run) onDisk() *workspace.OnDisk {
@@ -45,15 +46,10 @@ func (r *run) onDisk() *workspace.OnDisk {
 
 // prepare prepares the job, and begins to follow its batch job.
 func (r *run) prepare(ctx context.Context) (err error) {
-	if r.prepared, err = r.Prepare(ctx, workspace.Prepared{}, func(batch.Placement, bool) {}); err != nil {
+	if r.prepared, err = r.Prepare(ctx, func(batch.Placement, bool) {}); err != nil {
 		return err
 	}
-	r.batch = r.Batch.Follow(r.prepared.Plan.Spec(r.onDisk()), batch.Ref{Submitted: r.prepared.Facts.Staged}, func() {
-		select {
-		case r.wake <- struct{}{}:
-		default:
-		}
-	})
+	r.batch = r.Batch.Follow(r.prepared.Plan.Spec(r.onDisk()), batch.Ref{Submitted: r.prepared.Facts.Staged}, func() { wake.Up(r.wake) })
 	return nil
 }
 

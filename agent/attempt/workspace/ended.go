@@ -105,11 +105,11 @@ func (e *Ended) ExitMessage(status int, d *definition.Definition) string {
 		exit.IsMerged = e.Dir.ErrorLog() == jobdir.Stdout
 		exit.Stderr = e.Dir.ReadEnd(e.Dir.ErrorLog(), launchOffset(e.Dir), jobdir.MaxSearched)
 	}
-	return e.General(exit.Message())
+	return e.Generalize(exit.Message())
 }
 
-// General returns a message without what belongs to only this job, and with at most maxMessage bytes.
-func (e *Ended) General(message string) string {
+// Generalize returns a message without what belongs to only this job, and with at most maxMessage bytes.
+func (e *Ended) Generalize(message string) string {
 	if message == "" {
 		return ""
 	}

@@ -115,8 +115,8 @@ func (o *OnDisk) CheckOutputLimits(all []job.Output) error {
 	return nil
 }
 
-// Whole returns the outputs of a job that has succeeded, or a Failure if one is missing or a limit is exceeded.
-func (o *OnDisk) Whole(c Collected) ([]job.Output, error) {
+// RequireComplete returns the outputs of a job that has succeeded, or a Failure if one is missing or a limit is exceeded.
+func (o *OnDisk) RequireComplete(c Collected) ([]job.Output, error) {
 	if c.Missing != nil {
 		return nil, job.Failf(definition.ClassDefinition, "%v", c.Missing)
 	}

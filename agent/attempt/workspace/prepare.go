@@ -17,8 +17,6 @@ import (
 	"consort/shared/siteapi"
 )
 
-// This file has the steps of every preparation. Each one is a method of the result of the step before it.
-
 // Empty is a new working directory, with the values of the job's parameters.
 type Empty struct {
 	OnDisk
@@ -35,8 +33,8 @@ type Filled struct {
 	CacheDir string // see batch.Spec
 }
 
-// Ready is a workspace in which the code can start. A launch turns it into a batch job.
-type Ready struct {
+// Described is a working directory with all given files, and the way to start the code.
+type Described struct {
 	*Filled
 	Env []string // all variables of the code
 
@@ -45,6 +43,12 @@ type Ready struct {
 	SubmitDir string   // in which the owner would have called sbatch
 	Exports   string   // shell commands, each followed by "&&", that set the last variables in StartDir
 	Enter     []string // starts the command that follows it in StartDir, with Exports
+}
+
+// Ready is a workspace whose given files have their times. When the files of earlier work are restored, a launch turns it
+// into a batch job.
+type Ready struct {
+	*Described
 	// Interrupted is what the attempt has read whose files this one continues with. It is nil for a fresh start.
 	Interrupted *observe.Report
 }
@@ -132,7 +136,7 @@ func (e *Empty) Fill(ctx context.Context, stager *inputs.Stager) (*Filled, error
 
 // Describe writes the configuration, the parameters and the secrets, and makes the command line and the variables. With
 // nil, there is no file of secrets.
-func (f *Filled) Describe(secrets []byte) (_ *Ready, err error) {
+func (f *Filled) Describe(secrets []byte) (_ *Described, err error) {
 	d := f.Bundle.Definition
 	if f.Argv, err = d.Argv(f.Given); err != nil {
 		return nil, job.Failf(definition.ClassUser, "%v", err)
@@ -154,7 +158,7 @@ func (f *Filled) Describe(secrets []byte) (_ *Ready, err error) {
 	}
 
 	env, err := f.environment(d, f.Given, f.Permission, secrets != nil)
-	return &Ready{Filled: f, Env: env}, err
+	return &Described{Filled: f, Env: env}, err
 }
 
 // writeConfigs writes the configuration files, and returns what provenance stores about them.

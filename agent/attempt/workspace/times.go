@@ -31,7 +31,7 @@ const givenGap = time.Millisecond
 const WrittenGap = 2 * time.Second
 
 // Now returns the time of the file system, whose clock can differ from the agent's clock.
-func (r *Ready) Now() (time.Time, error) {
+func (r *Described) Now() (time.Time, error) {
 	params, err := os.Lstat(r.Dir.MetaFile(jobdir.ParamsFile))
 	if err != nil {
 		return time.Time{}, job.PreparationFailure(err)
@@ -56,13 +56,13 @@ func AgeInFolder(folder script.Folder, i int) time.Duration {
 	return 2*WrittenGap + time.Duration(len(folder)-i)*givenGap
 }
 
-// Date sets the times of all that is in the working directory. The files of the definition are older than the inputs,
-// and configuration files newer, as a program like make expects. Restored files must be placed afterwards.
-func (r *Ready) Date(inputTime time.Time) error {
+// SetTimes sets the times of all that is in the working directory. The files of the definition are older than the inputs,
+// and configuration files newer, as a program like make expects.
+func (r *Described) SetTimes(inputTime time.Time) (*Ready, error) {
 	r.InputTime = inputTime
 	work, err := r.Dir.OpenFolder(r.Work())
 	if err != nil {
-		return job.PreparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 	defer work.Close()
 
@@ -76,7 +76,8 @@ func (r *Ready) Date(inputTime time.Time) error {
 	for i, f := range r.Inputs.Folder {
 		after[f.Path] = -AgeInFolder(r.Inputs.Folder, i)
 	}
-	return job.PreparationFailure(dateTree(work, ".", func(p string) time.Time { return inputTime.Add(after[p]) }))
+	err = dateTree(work, ".", func(p string) time.Time { return inputTime.Add(after[p]) })
+	return &Ready{Described: r}, job.PreparationFailure(err)
 }
 
 // dateTree sets the modification times of everything below a directory, which it opens only once. It sets the access

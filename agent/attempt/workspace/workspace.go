@@ -22,16 +22,15 @@ import (
 )
 
 // Workspace is one kind of working directory, for one attempt. The methods are in the order of their calls. All of them
-// can be repeated, and each call after Seal may be the first one of a new process.
+// can be repeated, and each call after EndPreparation may be the first one of a new process.
 type Workspace interface {
 	// Prepare fills the attempt's directory anew. It adds to site the software and the account that the job gets.
-	// earlier is the result of the last preparation, or zero.
-	Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission, earlier Prepared) (*Ready, error)
-	// Seal ends the preparation, after the launch has read the files. Every later access counts as the job's own.
-	Seal(ctx context.Context, r *Ready) (Prepared, error)
+	Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission) (*Ready, error)
+	// EndPreparation comes after the launch has read the files. Every later access counts as the job's own.
+	EndPreparation(ctx context.Context, r *Ready) (Prepared, error)
 
 	// Claim is called just before the submit, and Unclaim if the job is given back without a start.
-	Claim(ctx context.Context, p Prepared, others Neighbours) error
+	Claim(ctx context.Context, p Prepared) error
 	Unclaim(p Prepared) error
 
 	// Written returns the files of a running job that would become results. Its error is for all readers of the job.
@@ -41,7 +40,7 @@ type Workspace interface {
 
 	// Complete is called if the job has succeeded, before the attempt stores that.
 	Complete(p Prepared) error
-	// Observe finds out which files the job has read. It must come before anything reads or moves them.
+	// Observe finds out which files the job has read. It must come before Collect, which reads and moves them.
 	Observe(ctx context.Context, e *Ended)
 	// Collect returns the outputs that exist.
 	Collect(ctx context.Context, b *definition.Bundle, e *Ended) (Collected, error)
@@ -63,8 +62,10 @@ type Checkpointer interface {
 	PartLost(e *Ended, stop job.Failure, cause error) *job.Failure
 }
 
-// Neighbours are the other attempts of the site.
-type Neighbours interface {
+// Attempts is what the site knows about its attempts.
+type Attempts interface {
+	// PreparedOf returns the last preparation of an attempt that has been saved for a submit, or zero.
+	PreparedOf(siteapi.AttemptRef) Prepared
 	// MayStillRun reports whether an attempt is known, and has not ended.
 	MayStillRun(siteapi.AttemptRef) bool
 	// Waiting returns the attempts that are on their way to the start of their code, by the ids of their jobs.
@@ -74,13 +75,13 @@ type Neighbours interface {
 // Defaults has the methods for which a kind of workspace may have nothing to do.
 type Defaults struct{}
 
-func (Defaults) Seal(_ context.Context, r *Ready) (Prepared, error) { return r.Prepared, nil }
-func (Defaults) Claim(context.Context, Prepared, Neighbours) error  { return nil }
-func (Defaults) Unclaim(Prepared) error                             { return nil }
-func (Defaults) Complete(Prepared) error                            { return nil }
-func (Defaults) Observe(context.Context, *Ended)                    {}
-func (Defaults) Close()                                             {}
-func (Defaults) Forget(Prepared, bool)                              {}
+func (Defaults) EndPreparation(_ context.Context, r *Ready) (Prepared, error) { return r.Prepared, nil }
+func (Defaults) Claim(context.Context, Prepared) error                        { return nil }
+func (Defaults) Unclaim(Prepared) error                                       { return nil }
+func (Defaults) Complete(Prepared) error                                      { return nil }
+func (Defaults) Observe(context.Context, *Ended)                              {}
+func (Defaults) Close()                                                       {}
+func (Defaults) Forget(Prepared, bool)                                        {}
 
 func (Defaults) Peek(_ WrittenFile, open func() (*os.File, error), use func(*os.File) error) error {
 	f, err := open()
@@ -100,7 +101,7 @@ type Prepared struct {
 
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // see inputs.Paths
-	InputTime     time.Time         `json:"inputTime,omitzero"`      // see Ready.Date
+	InputTime     time.Time         `json:"inputTime,omitzero"`      // see Described.SetTimes
 	Linked        []inputs.Linked   `json:"linked,omitempty"`
 	Image         software.Image    `json:"image,omitzero"`
 	Packages      string            `json:"packages,omitempty"` // the folder of their installation

@@ -38,6 +38,7 @@ import (
 	"consort/shared/failpoint"
 	"consort/shared/filelock"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // ErrLocked means that another process uses the folder.
@@ -169,15 +170,7 @@ func (s *System) Close() error {
 // Changed implements batch.Notifier.
 func (s *System) Changed() <-chan struct{} { return s.changed }
 
-func (s *System) notify() { wake(s.changed) }
-
-// wake sends a value, unless the reader has not read the last one yet.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (s *System) notify() { wake.Up(s.changed) }
 
 // Capacity implements batch.System.
 func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {

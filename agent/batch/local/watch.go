@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/wake"
 )
 
 const (
@@ -267,7 +268,7 @@ func (s *strays) add(a attemptMark) {
 		s.left = map[attemptMark]int{}
 	}
 	s.left[a] = 0
-	wake(s.wake)
+	wake.Up(s.wake)
 }
 
 // killStrays kills the processes of strays until the context ends. One pass over all processes covers many jobs.
@@ -311,6 +312,6 @@ func (s *strays) kill() {
 	}
 
 	if len(s.left) > 0 {
-		wake(s.wake)
+		wake.Up(s.wake)
 	}
 }

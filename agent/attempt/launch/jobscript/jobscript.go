@@ -23,6 +23,7 @@ import (
 	"consort/shared/retry"
 	"consort/shared/sbatch"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // Launch implements launch.Launch.
@@ -31,8 +32,8 @@ type Launch struct {
 	Turn *launch.Turn
 }
 
-// Admit makes the job wait in Slurm's queue and not in the agent's, because only Slurm knows what it needs.
-func (l *Launch) Admit() { l.Slot.Shrink() }
+// Announce makes the job wait in Slurm's queue and not in the agent's, because only Slurm knows what it needs.
+func (l *Launch) Announce() { l.Slot.Shrink() }
 
 // Prepare writes the wrapper, and puts the call of sbatch into the plan.
 func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, error) {
@@ -71,7 +72,7 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 	})
 }
 
-// awaitingEarlier is the reason for a job that waits for that order.
+// awaitingEarlier is the reason for a job that waits for earlier jobs of its name.
 const awaitingEarlier = "the job has --dependency=singleton, and waits until your earlier jobs are in Slurm's queue"
 
 // AwaitTurn lets a singleton job wait until the earlier jobs of its name are submitted or have ended. It releases its
@@ -86,10 +87,8 @@ func (l *Launch) AwaitTurn(ctx context.Context, p launch.Plan) (launch.Plan, err
 	observe(retry.Expected(awaitingEarlier))
 	defer observe(nil)
 	for changed := l.Turn.NextChange(); changed != nil; changed = l.Turn.NextChange() {
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return p, context.Cause(ctx)
+		if err := wake.Await(ctx, changed); err != nil {
+			return p, err
 		}
 	}
 

@@ -36,8 +36,8 @@ func prepare(t *testing.T, order *launch.Order, command string, header ...string
 		duration = { default = "60s", max = "1h" }`, j.Site, lines))
 
 	l := &Launch{Job: j, Turn: order.Join(j.Lease.Created)}
-	l.Admit()
-	r := workspacetest.Prepare(t, project.New(&inputs.Stager{Job: j}), b)
+	l.Announce()
+	r := workspacetest.Prepare(t, project.New(&inputs.Stager{Job: j}, workspacetest.Saved{}), b)
 	plan, err := l.Prepare(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)

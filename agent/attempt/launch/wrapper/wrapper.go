@@ -26,7 +26,7 @@ type Launch struct {
 	Turn *launch.Turn
 }
 
-func (l *Launch) Admit() { l.Turn.Leave() }
+func (l *Launch) Announce() { l.Turn.Leave() }
 
 func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, error) {
 	d, site, plan := r.Bundle.Definition, r.Permission, launch.NewPlan(r)

@@ -33,15 +33,15 @@ const valuesFile = "values.json"
 type Workspace struct{ project.Script }
 
 // New returns the workspace for the job of a stager.
-func New(stager *inputs.Stager) *Workspace { return &Workspace{project.NewScript(stager)} }
+func New(stager *inputs.Stager, attempts workspace.Attempts) *Workspace {
+	return &Workspace{project.NewScript(stager, attempts)}
+}
 
 func (w *Workspace) startDir(d *definition.Definition) string {
 	return w.WithHome(d.OwnSite().InPlace.Directory)
 }
 
-func (w *Workspace) Prepare(
-	ctx context.Context, b *definition.Bundle, site *job.Permission, earlier workspace.Prepared,
-) (*workspace.Ready, error) {
+func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission) (*workspace.Ready, error) {
 	d := b.Definition
 	place, dir := d.OwnSite().InPlace, w.startDir(d)
 	if _, err := w.PreviousPart(d); err != nil { // such a job has no parts
@@ -60,20 +60,21 @@ func (w *Workspace) Prepare(
 		}
 	}
 
-	ready, err := w.Describe(filled, dir)
+	described, err := w.Describe(filled, dir)
 	if err != nil {
 		return nil, err
 	}
-	ready.StartDir, ready.SubmitDir = dir, w.WithHome(cmp.Or(place.SubmitDir, place.Directory))
-	ready.Env = append(ready.Env, "CONSORT_VALUES="+filepath.Join(ready.Work(), valuesFile))
-	ready.Facts.Files = new(siteapi.AttemptFiles) // the attempt's directory has nothing to keep
-	ready.Start = w.chooseClaim(d, earlier.Start)
-	return ready, project.StartAfresh(ready)
+	described.StartDir, described.SubmitDir = dir, w.WithHome(cmp.Or(place.SubmitDir, place.Directory))
+	described.Env = append(described.Env, "CONSORT_VALUES="+filepath.Join(described.Work(), valuesFile))
+	described.Facts.Files = new(siteapi.AttemptFiles) // the attempt's directory has nothing to keep
+	described.Start = w.chooseClaim(d)
+	return project.StartAfresh(described)
 }
 
 // chooseClaim returns the claim that the attempt needs before its submit. An earlier claim holds only along with the
 // attempt's directory, whose files would show a start.
-func (w *Workspace) chooseClaim(d *definition.Definition, earlier *inplace.Start) *inplace.Start {
+func (w *Workspace) chooseClaim(d *definition.Definition) *inplace.Start {
+	earlier := w.Attempts.PreparedOf(w.Ref()).Start
 	if _, err := os.Stat(w.Dir.OwnFile(jobdir.AttemptFile)); earlier != nil && err == nil {
 		return earlier
 	}
@@ -82,7 +83,7 @@ func (w *Workspace) chooseClaim(d *definition.Definition, earlier *inplace.Start
 }
 
 // Claim uses up the job's one-time number, and then puts the files of --with into its directory.
-func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared, others workspace.Neighbours) error {
+func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared) error {
 	b, err := w.Definition(ctx)
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared, others work
 	if place == nil || p.Start == nil {
 		return job.Failf(definition.ClassLost, "site %s has lost its record of the job", w.Site)
 	}
-	err = w.Numbers.Claim(place, *p.Start, others.MayStillRun)
+	err = w.Numbers.Claim(place, *p.Start, w.Attempts.MayStillRun)
 	if errors.Is(err, inplace.ErrRefused) {
 		return job.Failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+
 			"command; to rerun completed rows of a sweep, add --again", w.Site, err)
@@ -107,7 +108,7 @@ func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared, others work
 	}
 	err = w.Numbers.PutOnce(ctx, place, inplace.Edits{
 		SHA256:  w.editSums(b.Definition, files),
-		Waiting: func() map[string]string { return waitingNumbers(others) },
+		Waiting: w.waitingNumbers,
 		Put:     func() error { return w.putEdits(ctx, &workspace.OnDisk{Job: w.Job, Prepared: p}, b.Definition, files) },
 	})
 	if errors.Is(err, inplace.ErrConflict) {
@@ -185,7 +186,7 @@ func (w *Workspace) collectValues(e *workspace.Ended, d *definition.Definition) 
 	}
 }
 
-// editSums returns their SHA-256 by absolute path.
+// editSums returns the SHA-256 of the files of --with, by their absolute paths.
 func (w *Workspace) editSums(d *definition.Definition, files script.Folder) map[string]string {
 	sums := map[string]string{}
 	for _, f := range files {
@@ -254,9 +255,9 @@ func (w *Workspace) noteChangedEdits(ctx context.Context, d *definition.Definiti
 }
 
 // waitingNumbers returns inplace.Edits.Waiting.
-func waitingNumbers(others workspace.Neighbours) map[string]string {
+func (w *Workspace) waitingNumbers() map[string]string {
 	jobs := map[string]string{}
-	for id, p := range others.Waiting() {
+	for id, p := range w.Attempts.Waiting() {
 		if p.Start != nil {
 			jobs[p.Start.Number] = id
 		}

@@ -3,7 +3,6 @@ package ownerdir
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,15 +18,6 @@ import (
 	"consort/shared/siteapi"
 )
 
-// alone is a site without other attempts.
-type alone struct{}
-
-func (alone) MayStillRun(siteapi.AttemptRef) bool { return false }
-
-func (alone) Waiting() iter.Seq2[string, workspace.Prepared] {
-	return maps.All(map[string]workspace.Prepared{})
-}
-
 // inPlace returns a job that runs in dir, and gets the file "edit" by --with.
 func inPlace(t *testing.T, dir, command string) (*Workspace, *definition.Bundle) {
 	t.Setenv("HOME", t.TempDir())
@@ -38,7 +28,7 @@ func inPlace(t *testing.T, dir, command string) (*Workspace, *definition.Bundle)
 	store := j.Numbers.Answer(j.Site, siteapi.FileQuestion{Directory: t.TempDir()}).Store
 
 	text := fmt.Sprintf("script.site.name = %q\nscript.site.in_place = { directory = %q, store = %q, number = '1' }", j.Site, dir, store)
-	return New(&inputs.Stager{Job: j}), workspacetest.Script(t, j, command, text, "edit", "new")
+	return New(&inputs.Stager{Job: j}, workspacetest.Saved{}), workspacetest.Script(t, j, command, text, "edit", "new")
 }
 
 func TestOnlyValuesComeBack(t *testing.T) {
@@ -48,7 +38,7 @@ func TestOnlyValuesComeBack(t *testing.T) {
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
 		t.Errorf("before the claim, the owner's directory has %v, want nothing", entries)
 	}
-	if err := w.Claim(t.Context(), r.Prepared, alone{}); err != nil {
+	if err := w.Claim(t.Context(), r.Prepared); err != nil {
 		t.Fatal(err)
 	}
 
@@ -65,22 +55,22 @@ func TestOnlyValuesComeBack(t *testing.T) {
 func TestNumberIsUsedOnce(t *testing.T) {
 	w, b := inPlace(t, t.TempDir(), "true")
 	first := workspacetest.Prepare(t, w, b).Prepared
-	if err := errors.Join(w.Claim(t.Context(), first, alone{}), w.Claim(t.Context(), first, alone{})); err != nil {
+	if err := errors.Join(w.Claim(t.Context(), first), w.Claim(t.Context(), first)); err != nil {
 		t.Fatalf("a claim and its repetition: %v", err)
 	}
 
 	second := workspacetest.Prepare(t, w, b).Prepared // its directory shows no earlier submit
-	if _, isRefused := errors.AsType[*job.Failure](w.Claim(t.Context(), second, alone{})); !isRefused {
+	if _, isRefused := errors.AsType[*job.Failure](w.Claim(t.Context(), second)); !isRefused {
 		t.Error("another claim was accepted, want a failure")
 	}
-	if err := errors.Join(w.Unclaim(first), w.Claim(t.Context(), second, alone{})); err != nil {
+	if err := errors.Join(w.Unclaim(first), w.Claim(t.Context(), second)); err != nil {
 		t.Errorf("after the first claim was given back: %v", err)
 	}
 }
 
 func TestMissingDirectoryIsTheUsersFault(t *testing.T) {
 	w, b := inPlace(t, filepath.Join(t.TempDir(), "missing"), "true")
-	_, err := w.Prepare(t.Context(), b, &job.Permission{VariablesOver: maps.Clone[map[string]string]}, workspace.Prepared{})
+	_, err := w.Prepare(t.Context(), b, &job.Permission{VariablesOver: maps.Clone[map[string]string]})
 	if f, ok := errors.AsType[*job.Failure](err); !ok || f.Class != definition.ClassUser {
 		t.Errorf("got %v, want a failure of the class user", err)
 	}

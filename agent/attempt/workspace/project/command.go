@@ -30,7 +30,7 @@ import (
 
 // enterCommand returns workspace.Ready.Enter: a command that starts a script in its directory, and as its #SBATCH lines
 // say. The shell reads none of the arguments.
-func enterCommand(r *workspace.Ready, start string) []string {
+func enterCommand(r *workspace.Described, start string) []string {
 	shell, run := r.Permission.Setup.Shell(), r.Exports+`exec "$@"`
 	b := r.Bundle.Definition.JobScript()
 	if b == nil {
@@ -49,7 +49,7 @@ func enterCommand(r *workspace.Ready, start string) []string {
 const maxScript = 1 << 20
 
 // checkBatchLines refuses a command that starts a job script of the site, whose #SBATCH lines would be ignored.
-func checkBatchLines(r *workspace.Ready) error {
+func checkBatchLines(r *workspace.Described) error {
 	d := r.Bundle.Definition
 	if own := d.OwnSite(); own.Name == "" || own.Spooled != "" {
 		return nil

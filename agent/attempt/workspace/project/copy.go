@@ -29,9 +29,11 @@ type Copy struct {
 }
 
 // New returns the workspace for the job of a stager.
-func New(stager *inputs.Stager) *Copy { return &Copy{Script: NewScript(stager)} }
+func New(stager *inputs.Stager, attempts workspace.Attempts) *Copy {
+	return &Copy{Script: NewScript(stager, attempts)}
+}
 
-func (c *Copy) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission, _ workspace.Prepared) (*workspace.Ready, error) {
+func (c *Copy) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission) (*workspace.Ready, error) {
 	d := b.Definition
 	previous, err := c.PreviousPart(d)
 	if err != nil {
@@ -45,26 +47,26 @@ func (c *Copy) Prepare(ctx context.Context, b *definition.Bundle, site *job.Perm
 		filled.Part = numberPart(filled.Part, previous)
 	}
 
-	ready, err := c.Describe(filled, "./"+filepath.Join(filled.Nest, d.Script.Directory)) // a container has another path
+	described, err := c.Describe(filled, "./"+filepath.Join(filled.Nest, d.Script.Directory)) // a container has another path
 	if err != nil {
 		return nil, err
 	}
-	ready.SubmitDir = filepath.Join(ready.Work(), d.Script.Directory)
-	ready.StartDir = filepath.Join(ready.SubmitDir, cmp.Or(d.OwnSite().Slurm, new(definition.ScriptSlurm)).Directory)
-	if err := checkBatchLines(ready); err != nil {
+	described.SubmitDir = filepath.Join(described.Work(), d.Script.Directory)
+	described.StartDir = filepath.Join(described.SubmitDir, cmp.Or(d.OwnSite().Slurm, new(definition.ScriptSlurm)).Directory)
+	if err := checkBatchLines(described); err != nil {
 		return nil, err
 	}
 
 	if earlier := c.findInterrupted(d); earlier != nil {
-		return ready, c.continueInterrupted(ctx, ready, earlier)
+		return c.continueInterrupted(ctx, described, earlier)
 	}
 	if previous != nil {
-		return ready, continuePart(ctx, ready, previous)
+		return continuePart(ctx, described, previous)
 	}
-	return ready, StartAfresh(ready)
+	return StartAfresh(described)
 }
 
-func (c *Copy) Seal(ctx context.Context, r *workspace.Ready) (workspace.Prepared, error) {
+func (c *Copy) EndPreparation(ctx context.Context, r *workspace.Ready) (workspace.Prepared, error) {
 	if err := c.markFiles(ctx, r); err != nil || ctx.Err() != nil {
 		return r.Prepared, cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
 	}

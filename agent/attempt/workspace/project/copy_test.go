@@ -15,7 +15,7 @@ import (
 	"consort/shared/script"
 )
 
-func newCopy(j *job.Job) *Copy { return New(&inputs.Stager{Job: j}) }
+func newCopy(j *job.Job) *Copy { return New(&inputs.Stager{Job: j}, workspacetest.Saved{}) }
 
 func TestOnlyWrittenFilesAreCollected(t *testing.T) {
 	j := jobtest.New(t)
@@ -58,11 +58,7 @@ func TestInterruptedScriptFindsItsFiles(t *testing.T) {
 		j.Site = site
 		b := workspacetest.Script(t, j, "printf x >>log", "", "data", "rows")
 		first := workspacetest.Run(t, workspacetest.Prepare(t, newCopy(j), b))
-		if err := j.Dir.WriteOwn(jobdir.AttemptFile, map[string]any{"data": first.Prepared}); err != nil {
-			t.Fatal(err)
-		}
-
-		c := newCopy(nextAttempt(j))
+		c := New(&inputs.Stager{Job: nextAttempt(j)}, workspacetest.Saved{j.Ref(): first.Prepared})
 		workspacetest.WantOutputs(t, c, b, workspacetest.Run(t, workspacetest.Prepare(t, c, b)), "log", want)
 	}
 }

@@ -27,10 +27,9 @@ import (
 //
 // The agent and the script have the same account here, so plain paths are enough.
 type interrupted struct {
-	epoch     uint64
-	dir       jobdir.Dir
-	nest      string
-	inputTime time.Time
+	epoch uint64
+	dir   jobdir.Dir
+	workspace.Prepared
 }
 
 // findInterrupted returns nil if the script starts afresh.
@@ -45,16 +44,14 @@ func (c *Copy) findInterrupted(d *definition.Definition) *interrupted {
 			continue
 		}
 
-		// The file has the record of the attempt, which has what its workspace has prepared.
-		var stored struct{ Data workspace.Prepared }
-		err := dir.ReadOwn(jobdir.AttemptFile, &stored)
-		if err != nil || stored.Data.Nest != scriptNest(d.Script) || hasEndedByItself(dir) {
+		prepared := c.Attempts.PreparedOf(ref)
+		if prepared.Nest != scriptNest(d.Script) || hasEndedByItself(dir) {
 			return nil
 		}
-		if _, err := os.Stat(filepath.Join(dir.Work(), stored.Data.Nest)); err != nil { // its owner has taken the files
+		if _, err := os.Stat(filepath.Join(dir.Work(), prepared.Nest)); err != nil { // its owner has taken the files
 			return nil
 		}
-		return &interrupted{epoch: epoch, dir: dir, nest: stored.Data.Nest, inputTime: stored.Data.InputTime}
+		return &interrupted{epoch: epoch, dir: dir, Prepared: prepared}
 	}
 	return nil
 }
@@ -66,22 +63,23 @@ func hasEndedByItself(dir jobdir.Dir) bool {
 }
 
 // continueInterrupted ends the preparation of a script that finds the files of an earlier attempt.
-func (c *Copy) continueInterrupted(ctx context.Context, r *workspace.Ready, earlier *interrupted) error {
-	if err := r.Date(earlier.inputTime); err != nil { // its outputs must stay newer
-		return err
+func (c *Copy) continueInterrupted(ctx context.Context, described *workspace.Described, earlier *interrupted) (*workspace.Ready, error) {
+	r, err := described.SetTimes(earlier.InputTime) // its outputs must stay newer
+	if err != nil {
+		return nil, err
 	}
 	if err := spreadAbove(r); err != nil {
-		return job.PreparationFailure(err)
+		return nil, job.PreparationFailure(err)
 	}
 
 	r.Interrupted = new(c.reportOf(ctx, earlier.dir)) // before the agent itself reads these files
-	err := repeatChanges(ctx, r, earlier)
-	return cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
+	err = repeatChanges(ctx, r, earlier)
+	return r, cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
 }
 
 // repeatChanges repeats in the prepared working directory what the earlier attempt has written and removed.
 func repeatChanges(ctx context.Context, r *workspace.Ready, earlier *interrupted) error {
-	before := filepath.Join(earlier.dir.Work(), earlier.nest)
+	before := filepath.Join(earlier.dir.Work(), earlier.Nest)
 	isAbsent := func(p string) bool {
 		_, err := os.Lstat(filepath.Join(before, p))
 		return errors.Is(err, fs.ErrNotExist)

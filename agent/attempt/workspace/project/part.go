@@ -75,7 +75,7 @@ func (c *Copy) CollectPart(ctx context.Context, b *definition.Bundle, e *workspa
 	if err != nil {
 		return nil, err
 	}
-	return e.Whole(found)
+	return e.RequireComplete(found)
 }
 
 // PartStored records the part for the next one, unless no part can follow.
@@ -231,14 +231,15 @@ func numberPart(p workspace.Part, previous *partrecord.Record) workspace.Part {
 }
 
 // continuePart ends the preparation of a later part.
-func continuePart(ctx context.Context, r *workspace.Ready, previous *partrecord.Record) error {
-	if err := r.Date(previous.InputTime); err != nil {
-		return err
+func continuePart(ctx context.Context, described *workspace.Described, previous *partrecord.Record) (*workspace.Ready, error) {
+	r, err := described.SetTimes(previous.InputTime)
+	if err != nil {
+		return nil, err
 	}
 	if err := restorePart(ctx, r, previous); err != nil {
-		return err
+		return nil, err
 	}
-	return job.PreparationFailure(spreadAbove(r))
+	return r, job.PreparationFailure(spreadAbove(r))
 }
 
 // restorePart repeats in the prepared working directory what the earlier parts have done.

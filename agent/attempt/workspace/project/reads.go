@@ -185,7 +185,6 @@ func setReads(e *workspace.Ended, report observe.Report) {
 // countPassedOn counts the files whose old content becomes a result without a read: the targets of symbolic links, and
 // the unchanged files of a changed dataset.
 func countPassedOn(e *workspace.Ended, b *definition.Bundle, folder script.Folder, outputs []job.Output) {
-
 	var passedOn []string
 	isPassedOn := map[int64]bool{} // by modification time, which a file keeps in a renamed directory
 	for _, f := range outputs {

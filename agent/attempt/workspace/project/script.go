@@ -25,11 +25,14 @@ import (
 type Script struct {
 	workspace.Defaults
 	*job.Job
-	stager *inputs.Stager
+	Attempts workspace.Attempts
+	stager   *inputs.Stager
 }
 
 // NewScript returns these steps for the job of a stager.
-func NewScript(stager *inputs.Stager) Script { return Script{Job: stager.Job, stager: stager} }
+func NewScript(stager *inputs.Stager, attempts workspace.Attempts) Script {
+	return Script{Job: stager.Job, Attempts: attempts, stager: stager}
+}
 
 // Fill places the files that were sent with a script, and gives it the account of its owner at a personal site. uses
 // is what else the record must name as used at the site.
@@ -62,7 +65,7 @@ func (s Script) Fill(ctx context.Context, b *definition.Bundle, site *job.Permis
 }
 
 // Describe makes the command of a script. start is the path of its directory as the code sees it, from work/.
-func (s Script) Describe(filled *workspace.Filled, start string) (*workspace.Ready, error) {
+func (s Script) Describe(filled *workspace.Filled, start string) (*workspace.Described, error) {
 	d := filled.Bundle.Definition
 	r, err := filled.Describe(secretsText(d.Script, filled.Given.Values))
 	if err != nil {
@@ -83,15 +86,16 @@ func (s Script) Describe(filled *workspace.Filled, start string) (*workspace.Rea
 }
 
 // StartAfresh ends the preparation of a script that continues no earlier work.
-func StartAfresh(r *workspace.Ready) error {
-	now, err := r.Now()
+func StartAfresh(described *workspace.Described) (*workspace.Ready, error) {
+	now, err := described.Now()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := r.Date(workspace.InputTimeBefore(now)); err != nil {
-		return err
+	r, err := described.SetTimes(workspace.InputTimeBefore(now))
+	if err != nil {
+		return nil, err
 	}
-	return job.PreparationFailure(spreadAbove(r))
+	return r, job.PreparationFailure(spreadAbove(r))
 }
 
 // useAccount adds the owner's login to the Permission, and notes for the record what the job uses.

@@ -181,9 +181,7 @@ func untouched(e *workspace.Ended, given script.Folder) map[string]bool {
 func unchanged(
 	ctx context.Context, e *workspace.Ended, found definition.WorkFolder, folder script.Folder, directory string, untouched map[string]bool,
 ) (paths []string) {
-	work := found.FS
-	placed := e.InputTime
-
+	work, placed := found.FS, e.InputTime
 	var removed, removedDirs []string
 	for _, f := range folder {
 		if untouched[f.Path] {
@@ -377,7 +375,5 @@ func reportRemoved(e *workspace.Ended, folder script.Folder, directory string, r
 	for _, f := range folder {
 		stored = append(stored, f.Path)
 	}
-	bitmap := script.NewIndex(directory, stored).Subset(removed)
-
-	e.Removed = bitmap
+	e.Removed = script.NewIndex(directory, stored).Subset(removed)
 }

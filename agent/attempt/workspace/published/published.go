@@ -27,7 +27,7 @@ type Workspace struct {
 // New returns the workspace for the job of a stager.
 func New(stager *inputs.Stager) *Workspace { return &Workspace{stager: stager} }
 
-func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission, _ workspace.Prepared) (*workspace.Ready, error) {
+func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission) (*workspace.Ready, error) {
 	empty, err := workspace.Create(ctx, w.stager.Job, b, site, "", nil)
 	if err != nil {
 		return nil, err
@@ -43,11 +43,12 @@ func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job
 	if err != nil {
 		return nil, err
 	}
-	ready, err := filled.Describe(secrets)
+	described, err := filled.Describe(secrets)
 	if err != nil {
 		return nil, err
 	}
-	if err := dateBeforeCheckpoint(ready); err != nil {
+	ready, err := dateBeforeCheckpoint(described)
+	if err != nil {
 		return nil, err
 	}
 	ready.Restored, err = placeCheckpoint(ctx, &ready.OnDisk, b.Definition)
@@ -77,7 +78,7 @@ func placeDefinitionFiles(e *workspace.Empty) error {
 	return nil
 }
 
-func (w *Workspace) Seal(ctx context.Context, r *workspace.Ready) (workspace.Prepared, error) {
+func (w *Workspace) EndPreparation(ctx context.Context, r *workspace.Ready) (workspace.Prepared, error) {
 	if len(r.Lease.Inputs) > 0 && r.Bundle.Definition.Checkpoint == nil {
 		r.SetFence(ctx)
 	}

@@ -26,10 +26,10 @@ import (
 
 // dateBeforeCheckpoint dates the given files. In a later part, the inputs are just older than the oldest file of the
 // checkpoint, as they were when the code wrote that file.
-func dateBeforeCheckpoint(r *workspace.Ready) error {
+func dateBeforeCheckpoint(r *workspace.Described) (*workspace.Ready, error) {
 	oldest, err := r.Now()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var restored time.Time
 	if hasSavedStates(r.Job) {
@@ -41,7 +41,7 @@ func dateBeforeCheckpoint(r *workspace.Ready) error {
 			oldest = saved
 		}
 	}
-	return r.Date(workspace.InputTimeBefore(oldest))
+	return r.SetTimes(workspace.InputTimeBefore(oldest))
 }
 
 // placeCheckpoint puts the files that an earlier part has saved into the working directory. They replace writable

@@ -62,8 +62,8 @@ func TestInputsAreJustOlderThanTheCheckpoint(t *testing.T) {
 		})
 	}
 	empty := &workspace.Empty{OnDisk: workspace.OnDisk{Job: a}, Bundle: &definition.Bundle{Definition: new(definition.Definition)}}
-	r := &workspace.Ready{Filled: &workspace.Filled{Empty: empty, Inputs: new(inputs.Placed)}}
-	if err := dateBeforeCheckpoint(r); err != nil || !r.InputTime.Before(first) || first.Sub(r.InputTime) > time.Second {
+	r := &workspace.Described{Filled: &workspace.Filled{Empty: empty, Inputs: new(inputs.Placed)}}
+	if _, err := dateBeforeCheckpoint(r); err != nil || !r.InputTime.Before(first) || first.Sub(r.InputTime) > time.Second {
 		t.Errorf("got %v, %v; want a time just before %v", r.InputTime, err, first)
 	}
 }

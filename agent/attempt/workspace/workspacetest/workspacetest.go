@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"os"
 	"os/exec"
@@ -76,14 +77,14 @@ func Cache(t *testing.T, j *job.Job, path, content string) siteapi.File {
 	return siteapi.File{Path: path, SHA256: filelist.Hash([]byte(content)), Size: int64(len(content))}
 }
 
-// Prepare prepares a workspace and seals it.
+// Prepare takes a workspace through its whole preparation.
 func Prepare(t *testing.T, w workspace.Workspace, b *definition.Bundle) *workspace.Ready {
 	t.Helper()
 	t.Cleanup(w.Close)
 	site := &job.Permission{VariablesOver: maps.Clone[map[string]string]}
-	r, err := w.Prepare(t.Context(), b, site, workspace.Prepared{})
+	r, err := w.Prepare(t.Context(), b, site)
 	if err == nil {
-		r.Prepared, err = w.Seal(t.Context(), r)
+		r.Prepared, err = w.EndPreparation(t.Context(), r)
 	}
 	if err != nil {
 		t.Fatalf("prepare: %v", err)
@@ -127,4 +128,13 @@ func WantOutputs(t *testing.T, w workspace.Workspace, b *definition.Bundle, e *w
 	if err != nil || found.Missing != nil || !slices.Equal(got, want) {
 		t.Errorf("got the outputs %q (%v, %v), want %q", got, err, found.Missing, want)
 	}
+}
+
+// Saved implements workspace.Attempts for a site whose other attempts have ended.
+type Saved map[siteapi.AttemptRef]workspace.Prepared
+
+func (s Saved) PreparedOf(ref siteapi.AttemptRef) workspace.Prepared { return s[ref] }
+func (Saved) MayStillRun(siteapi.AttemptRef) bool                    { return false }
+func (Saved) Waiting() iter.Seq2[string, workspace.Prepared] {
+	return maps.All(map[string]workspace.Prepared{})
 }
