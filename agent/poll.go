@@ -103,10 +103,7 @@ func (a *Agent) pollOnce(ctx context.Context) (*siteapi.PollResponse, error) {
 	renew.Stop()
 	defer renew.Stop()
 
-	a.setHeldPoll(&heldPoll{
-		offered: request.Free, endTimer: renew,
-		offer: offered,
-	})
+	a.setHeldPoll(&heldPoll{offered: request.Free, offer: offered, endTimer: renew})
 	defer a.setHeldPoll(nil)
 	a.reofferSlots() // some may have become free since pollRequest
 
@@ -230,34 +227,11 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 	for _, ref := range answer.Cancel {
 		news = a.cancelAttempt(ctx, ref) || news
 	}
-	for _, ref := range answer.Forget {
-		if at := a.findAttempt(ref); at != nil {
-			news = true
-			at.Forget()
-		}
-	}
-	for _, ref := range answer.Recall {
-		if at := a.findAttempt(ref); at != nil {
-			news = true
-			at.Recall()
-		}
-	}
-	for _, ref := range answer.Move {
-		if at := a.findAttempt(ref); at != nil {
-			news = at.Move() || news
-		}
-	}
-	for _, ref := range answer.Repeat {
-		if at := a.findAttempt(ref); at != nil {
-			news = true
-			at.ReportEndAgain()
-		}
-	}
-	for _, ref := range answer.Watch {
-		if at := a.findAttempt(ref); at != nil {
-			at.Live.Watch()
-		}
-	}
+	news = a.tell(answer.Forget, (*attempt.Attempt).Forget) || news
+	news = a.tell(answer.Recall, (*attempt.Attempt).Recall) || news
+	a.tell(answer.Move, func(at *attempt.Attempt) { news = at.Move() || news })
+	news = a.tell(answer.Repeat, (*attempt.Attempt).ReportEndAgain) || news
+	a.tell(answer.Watch, func(at *attempt.Attempt) { at.Live.Watch() })
 
 	leased := a.oldLeases
 	a.oldLeases = nil
@@ -268,6 +242,17 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 	}
 	a.confirmLeases(ctx, leased)
 	return news || len(leased) > 0
+}
+
+// tell passes a request to those of some attempts that the site has, and reports whether it has any.
+func (a *Agent) tell(refs []siteapi.AttemptRef, request func(*attempt.Attempt)) (hasAny bool) {
+	for _, ref := range refs {
+		if at := a.findAttempt(ref); at != nil {
+			hasAny = true
+			request(at)
+		}
+	}
+	return hasAny
 }
 
 // confirmLeases confirms leases in one call, while the attempts are being prepared. It removes those that the

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,7 +135,9 @@ func (a *Attempt) advance(ctx context.Context, stage journal.Stage) error {
 	case journal.Adopting:
 		return a.findLostAttempt(ctx)
 	case unclaimed:
-		return a.awaitClaim(ctx)
+		// After Forget, the job is cancelled and the folder removed. After ReportEndAgain, the attempt is left out of the
+		// polls, so that the coordinators send its lease again, to be adopted.
+		return cmp.Or(a.awaitRepeat(ctx), errForgotten)
 	case journal.Submitting:
 		return a.submit(ctx)
 	case journal.Submitted, journal.Running:

@@ -212,13 +212,3 @@ func FindUnclaimed(rt *Runtime, entries []journal.Entry) ([]*Attempt, error) {
 	}
 	return all, nil
 }
-
-// awaitClaim waits for the coordinators' decision about a folder without a journal entry. After Forget, the job is
-// cancelled and the folder removed. After ReportEndAgain, the attempt is left out of the polls, so that the coordinators send
-// its lease again, to be adopted.
-func (a *Attempt) awaitClaim(ctx context.Context) error {
-	if err := a.awaitRepeat(ctx); err != nil {
-		return err
-	}
-	return errForgotten
-}

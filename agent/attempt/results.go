@@ -37,28 +37,18 @@ func (a *Attempt) checkResult(ctx context.Context) error {
 	return a.save(journal.Uploading, a.rt.Journal.PutUnsynced, nil)
 }
 
-// findOutputs returns the outputs that checkResult has found. After a restart it searches them again.
-func (a *Attempt) findOutputs(ctx context.Context) ([]job.Output, error) {
-	if a.foundOutputs != nil {
-		return a.foundOutputs, nil
-	}
-	found, err := a.collect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	a.foundOutputs, err = a.onDisk().RequireComplete(found)
-	return a.foundOutputs, err
-}
-
 // uploadResults sends outputs and logs, has the outputs sealed, and writes the manifest.
 func (a *Attempt) uploadResults(ctx context.Context) error {
 	outputs, isRepeated := a.record().Sealed.Previous(a.job.Dir)
 	if !isRepeated {
 		var err error
-		if outputs, err = a.findOutputs(ctx); err != nil {
+		if a.foundOutputs == nil { // the agent was restarted, or a file has changed
+			a.foundOutputs, err = a.onDisk().RequireComplete(a.collect(ctx))
+		}
+		if err != nil {
 			return asLostOutputs(err, a.rt.Site)
 		}
-		all := job.Outputs{Dir: a.onDisk().Work(), Files: outputs}
+		all := job.Outputs{Dir: a.onDisk().Work(), Files: a.foundOutputs}
 		if outputs, err = a.uploader.KeepAtSite(ctx, all, a.record().StayRoom); err != nil {
 			return err
 		}

@@ -158,12 +158,7 @@ func (s *Steps) CheckResult(ctx context.Context, p launch.Plan, e *workspace.End
 	if err := e.CheckPackages(s.Judge(ctx, b, p, e)); err != nil {
 		return nil, err
 	}
-
-	found, err := s.Workspace().Collect(ctx, b, e)
-	if err != nil {
-		return nil, err
-	}
-	return e.RequireComplete(found)
+	return e.RequireComplete(s.Workspace().Collect(ctx, b, e))
 }
 
 // Judge returns the Failure that follows from the end of the job, or nil.

@@ -7,6 +7,7 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/shared/definition"
+	"consort/shared/retry"
 )
 
 const (
@@ -47,20 +48,13 @@ func (u *Uploader) watchStall(ctx context.Context, stop context.CancelCauseFunc)
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		ticker := time.NewTicker(stallCheckInterval)
-		defer ticker.Stop()
-		for ctx.Err() == nil {
-			if u.stall.check(u.Silence()) {
-				stop(job.Failf(definition.ClassTransfer, "site %s could not upload any of the outputs to the "+
-					"coordinators for %.0f hours",
-					u.Site, maxUploadStall.Hours()))
+		for !u.stall.check(u.Silence()) {
+			if retry.Sleep(ctx, stallCheckInterval) != nil {
 				return
 			}
-			select {
-			case <-ctx.Done():
-			case <-ticker.C:
-			}
 		}
+		stop(job.Failf(definition.ClassTransfer, "site %s could not upload any of the outputs to the coordinators for "+
+			"%.0f hours", u.Site, maxUploadStall.Hours()))
 	})
 	return func() {
 		cancel()

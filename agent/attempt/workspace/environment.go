@@ -1,10 +1,10 @@
 package workspace
 
 import (
+	"cmp"
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 	"slices"
@@ -14,6 +14,7 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/batch/program"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/staging"
@@ -74,10 +75,8 @@ var accountName = sync.OnceValue(func() string {
 	if account, err := user.Current(); err == nil {
 		return account.Username
 	}
-	if name, err := exec.Command("id", "-un").Output(); err == nil { // a static program cannot ask LDAP
-		return strings.TrimSpace(string(name))
-	}
-	return strconv.Itoa(os.Getuid())
+	name, _ := program.User() // a static program cannot ask LDAP
+	return cmp.Or(name, strconv.Itoa(os.Getuid()))
 })
 
 // environment returns all environment variables of the code. Those of the site replace the defaults, and those of the

@@ -115,8 +115,11 @@ func (o *OnDisk) CheckOutputLimits(all []job.Output) error {
 	return nil
 }
 
-// RequireComplete returns the outputs of a job that has succeeded, or a Failure if one is missing or a limit is exceeded.
-func (o *OnDisk) RequireComplete(c Collected) ([]job.Output, error) {
+// RequireComplete takes the results of Collect. It returns a Failure if an output is missing or a limit is exceeded.
+func (o *OnDisk) RequireComplete(c Collected, err error) ([]job.Output, error) {
+	if err != nil {
+		return nil, err
+	}
 	if c.Missing != nil {
 		return nil, job.Failf(definition.ClassDefinition, "%v", c.Missing)
 	}

@@ -71,11 +71,7 @@ func lastPart(e *workspace.Ended, format string, args ...any) *job.Failure {
 
 // CollectPart returns all that the script has written.
 func (c *Copy) CollectPart(ctx context.Context, b *definition.Bundle, e *workspace.Ended) ([]job.Output, error) {
-	found, err := c.Collect(ctx, b, e)
-	if err != nil {
-		return nil, err
-	}
-	return e.RequireComplete(found)
+	return e.RequireComplete(c.Collect(ctx, b, e))
 }
 
 // PartStored records the part for the next one, unless no part can follow.

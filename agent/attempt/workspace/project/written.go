@@ -113,11 +113,7 @@ func readable(info fs.FileInfo) fs.FileMode {
 
 // withoutGivenEmpty leaves out the project's empty directories, which match as soon as a file next to them has changed.
 func withoutGivenEmpty(all []job.Output, unchanged []string) []job.Output {
-	isGiven := map[string]bool{}
-	for _, p := range unchanged {
-		isGiven[p] = true
-	}
-
+	isGiven := setOf(unchanged)
 	hasResult := map[string]bool{}
 	for _, f := range all {
 		for dir := path.Dir(f.Path); !isGiven[f.Path] && dir != "."; dir = path.Dir(dir) {
@@ -204,8 +200,9 @@ func unchanged(
 	chained, unwritten := chainedInputs(found, directory, placed)
 	paths = append(paths, unwritten...)
 
-	changed := changedDatasets(work, slices.Concat(folder, chained), directory, paths, removed)
-	databases := changedDatabases(work, slices.Concat(folder, chained), paths)
+	isUnchanged := setOf(paths)
+	changed := changedDatasets(work, slices.Concat(folder, chained), directory, isUnchanged, removed)
+	databases := changedDatabases(work, slices.Concat(folder, chained), isUnchanged)
 	isInChanged := func(p string) bool { return changed.Of(p) != "" || databases[p] || databases[delivery.DatabaseOf(p)] }
 	reportRemoved(e, folder, directory, slices.DeleteFunc(slices.Concat(removed, removedDirs), isInChanged))
 	return slices.DeleteFunc(paths, isInChanged)
@@ -237,7 +234,7 @@ func chainedInputs(work definition.WorkFolder, directory string, placed time.Tim
 }
 
 // changedDatasets returns the datasets of a folder that still exist, and in which a file was written or removed.
-func changedDatasets(work fs.FS, folder script.Folder, directory string, unchanged, removed []string) delivery.Datasets {
+func changedDatasets(work fs.FS, folder script.Folder, directory string, isUnchanged map[string]bool, removed []string) delivery.Datasets {
 	isLeft := map[string]bool{}
 	for _, f := range folder {
 		isLeft[f.Path] = true
@@ -252,10 +249,6 @@ func changedDatasets(work fs.FS, folder script.Folder, directory string, unchang
 	for _, p := range removed {
 		changed[datasets.Of(p)] = true
 	}
-	isUnchanged := map[string]bool{}
-	for _, p := range unchanged {
-		isUnchanged[p] = true
-	}
 	for dir := range datasets {
 		if datasets.Of(dir) == "" && hasWrittenFile(work, dir, isUnchanged) {
 			changed[dir] = true
@@ -266,12 +259,7 @@ func changedDatasets(work fs.FS, folder script.Folder, directory string, unchang
 
 // changedDatabases returns the SQLite databases that were received and still exist, and whose journal has changed.
 // A database that was received with a journal also counts if only the database has changed.
-func changedDatabases(work fs.FS, folder script.Folder, unchanged []string) map[string]bool {
-	isUnchanged := map[string]bool{}
-	for _, p := range unchanged {
-		isUnchanged[p] = true
-	}
-
+func changedDatabases(work fs.FS, folder script.Folder, isUnchanged map[string]bool) map[string]bool {
 	changed := map[string]bool{}
 	for _, f := range folder {
 		database := delivery.DatabaseOf(f.Path)
@@ -376,4 +364,12 @@ func reportRemoved(e *workspace.Ended, folder script.Folder, directory string, r
 		stored = append(stored, f.Path)
 	}
 	e.Removed = script.NewIndex(directory, stored).Subset(removed)
+}
+
+func setOf(paths []string) map[string]bool {
+	set := make(map[string]bool, len(paths))
+	for _, p := range paths {
+		set[p] = true
+	}
+	return set
 }

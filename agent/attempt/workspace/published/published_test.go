@@ -56,7 +56,7 @@ func TestMissingOutputFailsTheJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = e.RequireComplete(found)
+	_, err = e.RequireComplete(found, nil)
 	if f, ok := errors.AsType[*job.Failure](err); !ok || f.Class != definition.ClassDefinition || !strings.Contains(f.Message, "sum") {
 		t.Errorf("got %v, want a failure of the definition that names the output", err)
 	}
