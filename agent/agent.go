@@ -3,7 +3,6 @@
 // than those of its account. After a restart it continues from its journal.
 //
 //   - poll.go: polls, accepts leases, and offers free slots
-//   - slots.go: how free slots reach the polls
 //   - offer.go: what a poll offers; disk.go, workfolder.go: whether there is room, and the file server answers
 //   - queues.go: what a poll reports about the batch queues
 //   - batchsystem.go: the supported batch systems
@@ -11,7 +10,7 @@
 //   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
 //   - suspects.go: connects package suspect, which finds broken nodes, with the batch system and the polls
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
-//   - push.go, hostkeys.go: the SFTP servers that outputs are sent to, and their keys
+//   - push.go: the SFTP servers that outputs are sent to, and their keys
 //   - sandbox.go: what jobs must not see or change; exposure.go: whether they can; layout.go: a safe folder
 //
 // Package attempt runs one attempt, from its lease to its commit. The packages below batch are the adapters to batch

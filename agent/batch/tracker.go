@@ -58,7 +58,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - successors.go: keep the next job ready for a runner
 //   - avoid.go: keep jobs and runners away from some nodes
 //   - starts.go: notice that no job starts any more
-//   - capacity.go: what the batch system has, and whether it takes jobs; watchcapacity.go asks for it
+//   - capacity.go: what the batch system has, and whether it takes jobs
 //   - idle.go: which nodes are idle
 //   - withdraw.go: end a recalled job quickly
 //   - followscript.go: job scripts, whose end only Slurm knows; leftjobs.go: the jobs that they have submitted

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/jobfile"
 	"consort/shared/script"
 )
 
@@ -145,4 +148,66 @@ func readIf(isCertain bool) script.Access {
 		return script.Read
 	}
 	return script.MaybeRead
+}
+
+// addImports counts a Python module as read if the job has written or read its compiled form. Python does not open a
+// source that has one, and a new one shows an import even without access times.
+func (m *Marks) addImports(root *os.Root, reads script.Reads) {
+	places := map[string]int{}
+	dirs := map[string]bool{}
+	for i, f := range m.Files {
+		switch path.Ext(f.Path) {
+		case ".py":
+			places[f.Path] = i
+			dirs[path.Dir(f.Path)] = true
+		case ".pyc":
+			places[f.Path] = i
+		}
+	}
+
+	for dir := range dirs {
+		cache := path.Join(dir, "__pycache__")
+		entries, _ := fs.ReadDir(jobfile.FS(root), cache) // most directories have none
+		for _, e := range entries {
+			module, _, _ := strings.Cut(e.Name(), ".")
+			source, found := places[path.Join(dir, module+".py")]
+			if !found {
+				continue
+			}
+			access := script.Read
+			if compiled, isGiven := places[path.Join(cache, e.Name())]; isGiven {
+				access = reads[compiled]
+			}
+			reads[source] = max(reads[source], access)
+		}
+	}
+}
+
+// OwnReads has the access times that the agent's snapshots have caused, by inode. An NFS server ignores O_NOATIME. It is
+// stored as JSON.
+type OwnReads map[uint64]ownRead
+
+type ownRead struct {
+	Before int64 `json:"before"` // as the job has left it
+	After  int64 `json:"after"`
+}
+
+// Record calls read, which reads the file, and reports whether that has changed the access time.
+func (own OwnReads) Record(f *os.File, read func()) bool {
+	before, errBefore := statAt(int(f.Fd()), "")
+	read()
+	after, errAfter := statAt(int(f.Fd()), "")
+	if errBefore != nil || errAfter != nil || after.Accessed == before.Accessed {
+		return false
+	}
+	own[after.Inode] = ownRead{Before: own.undo(before).Accessed, After: after.Accessed}
+	return true
+}
+
+// undo returns the state that a file would have without the snapshots.
+func (own OwnReads) undo(s state) state {
+	if read, found := own[s.Inode]; found && read.After == s.Accessed {
+		s.Accessed = read.Before
+	}
+	return s
 }
