@@ -134,7 +134,11 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 
 	j.Dir = jobdir.Of(rt.WorkFolder, j.Ref())
 	j.Logger = rt.Logger.With("job", entry.Job, "epoch", entry.Epoch)
-	j.Slot = rt.Slots.Add(j.Ref(), slotNeeds(&j.Lease, r), slotPhase(r))
+	needs := j.Lease.Resources
+	if r.IsEstimated {
+		needs = siteapi.Resources{}
+	}
+	j.Slot = rt.Slots.Add(j.Ref(), needs, slotPhase(r))
 	j.Notes.Restore(r.Facts.CodedNotes())
 	j.Notes.Limit(r.Stage == journal.Leased)
 
@@ -156,7 +160,6 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	return a, nil
 }
 
-// Ref returns job and epoch.
 func (a *Attempt) Ref() siteapi.AttemptRef { return a.job.Ref() }
 
 // Info returns what a poll reports about the attempt.

@@ -45,7 +45,6 @@ func (a *Attempt) renewBatchJob() {
 	a.followed = a.followed.Renew(a.batchSpec())
 }
 
-// leaveBatchJob ends the following of the job.
 func (a *Attempt) leaveBatchJob() {
 	a.mu.Lock()
 	followed := a.followed
@@ -198,7 +197,6 @@ func (a *Attempt) CurrentUse(ctx context.Context) (siteapi.JobAnswer, error) {
 	return siteapi.JobAnswer{Use: followed.CurrentUse(ctx)}, nil
 }
 
-// batchSpec describes the job to the batch system.
 func (a *Attempt) batchSpec() batch.Spec { return a.record().Spec(a.onDisk()) }
 
 // stopJob cancels the batch job, and waits until no process of the attempt is left.

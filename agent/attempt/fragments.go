@@ -103,7 +103,6 @@ func (c *FragmentChain) add(key ed25519.PrivateKey, payload siteapi.FragmentPayl
 	return f, nil
 }
 
-// Close closes the log.
 func (c *FragmentChain) Close() error { return c.log.Close() }
 
 // maxArgv is the greatest number of bytes of arguments in a fragment, which goes through the Raft log.

@@ -160,8 +160,7 @@ func (a *Attempt) judgeNode(end batch.Record, result error) {
 	if !end.Start.IsZero() && !end.End.IsZero() {
 		ran = end.End.Sub(end.Start)
 	}
-	job, ok := a.record().onNode(&a.job.Lease, ran)
-	if ok {
-		a.rt.Suspects.Ended(job, failed)
+	if ended, ok := a.record().onNode(&a.job.Lease, ran); ok {
+		a.rt.Suspects.Ended(ended, failed)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"consort/agent/slots"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
-	"consort/shared/siteapi"
 )
 
 // submit submits the attempt's job to the batch system, unless an earlier try has. The journal has the intention, so
@@ -199,14 +198,6 @@ func slotPhase(r *record) slots.Phase {
 		return slots.Ended
 	}
 	return slots.Submitted
-}
-
-// slotNeeds returns the resources that the slot of a record must have.
-func slotNeeds(lease *siteapi.Lease, r *record) siteapi.Resources {
-	if r.IsEstimated {
-		return siteapi.Resources{}
-	}
-	return lease.Resources
 }
 
 // awaitSlot waits for a slot or a predecessor, and tells the user why the job waits. The lease must be confirmed.

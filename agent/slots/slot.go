@@ -72,7 +72,6 @@ type State struct {
 	Granted     <-chan struct{}     // closed when a successor has its slot
 }
 
-// State returns the present state.
 func (s *Slot) State() State {
 	s.table.mu.Lock()
 	defer s.table.mu.Unlock()

@@ -80,9 +80,7 @@ func (s *Stager) placeAll(ctx context.Context, bundle *definition.Bundle, site *
 			at = def.NumberedPath(in.FileName, i)
 			placed.Paths[def.Name] = append(placed.Paths[def.Name], at)
 		}
-		all = append(all, &input{
-			Input: in, def: def, permission: site, budget: budget, path: filepath.Join(work, at),
-		})
+		all = append(all, &input{Input: in, def: def, permission: site, budget: budget, path: filepath.Join(work, at)})
 	}
 
 	s.prefetchInputs(ctx)

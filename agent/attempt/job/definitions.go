@@ -146,7 +146,6 @@ func (m *Memo[V]) Get(key string, limit int, compute func() (V, error)) (V, erro
 	return value, err
 }
 
-// Lookup returns the value for a key, if there is one.
 func (m *Memo[V]) Lookup(key string) (value V, found bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -154,7 +153,6 @@ func (m *Memo[V]) Lookup(key string) (value V, found bool) {
 	return value, found
 }
 
-// Set stores the value for a key.
 func (m *Memo[V]) Set(key string, limit int, value V) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -32,13 +32,11 @@ type Failure struct {
 	Cause error `json:"-"` // in this process only; may be nil
 }
 
-// Error returns the message.
 func (f *Failure) Error() string { return f.Message }
 
 // Unwrap returns the error that caused the failure, if it is known.
 func (f *Failure) Unwrap() error { return f.Cause }
 
-// Failf returns a Failure with a formatted message.
 func Failf(class definition.Class, format string, args ...any) *Failure {
 	return &Failure{Class: class, Message: fmt.Sprintf(format, args...)}
 }
@@ -48,7 +46,6 @@ func FailInputf(class definition.Class, format string, args ...any) *Failure {
 	return Failf(class, format, args...).WithCode(siteapi.FailureInput)
 }
 
-// WithCode sets the code, and returns f.
 func (f *Failure) WithCode(code string) *Failure {
 	f.Code = code
 	return f

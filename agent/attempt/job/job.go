@@ -39,7 +39,6 @@ type Job struct {
 	WatchInstall func(*environment.Request) (end func())
 }
 
-// Ref returns job and epoch.
 func (j *Job) Ref() siteapi.AttemptRef {
 	return siteapi.AttemptRef{Job: j.Lease.Job, Epoch: j.Lease.Epoch}
 }

@@ -37,7 +37,6 @@ var Subfolders = []string{"own", "meta", "work", "home", "tmp"}
 // Of returns the directory of an attempt in a work folder.
 func Of(work string, ref siteapi.AttemptRef) Dir { return Dir(filepath.Join(work, Name(ref))) }
 
-// Name returns the last part of that path.
 func Name(ref siteapi.AttemptRef) string { return fmt.Sprintf("%s-%d", ref.Job, ref.Epoch) }
 
 func (dir Dir) Work() string                { return filepath.Join(string(dir), "work") }
@@ -48,7 +47,6 @@ func (dir Dir) MetaFile(name string) string { return filepath.Join(dir.Meta(), n
 func (dir Dir) Own() string                 { return filepath.Join(string(dir), "own") }
 func (dir Dir) OwnFile(name string) string  { return filepath.Join(string(dir), "own", name) }
 
-// OpenFolder opens a directory of the attempt.
 func (dir Dir) OpenFolder(path string) (*os.Root, error) {
 	return jobfile.OpenFolder(string(dir), path)
 }
@@ -152,7 +150,6 @@ func (dir Dir) CreateMissing() error {
 	return nil
 }
 
-// RemoveAll removes the attempt's folder.
 func (dir Dir) RemoveAll() error {
 	for _, mostlyEmpty := range []string{dir.Home(), dir.Tmp()} {
 		_ = jobfile.RemoveEmpty(string(dir), mostlyEmpty) // spares the file server a listing

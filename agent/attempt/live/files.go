@@ -65,26 +65,21 @@ func (v *View) visibleFiles(ctx context.Context, q siteapi.JobQuestion) ([]works
 	last := &v.search
 	last.mu.Lock()
 	defer last.mu.Unlock()
-	if !last.isValid && v.isRunning() {
+	if on, isRunning := v.state(); isRunning && !last.isValid {
 		began := time.Now()
-		last.files, last.err = v.searchWritten(ctx)
+		if b, err := v.steps.Load(ctx); err != nil {
+			last.files, last.err = nil, v.WithoutDetails("cannot load the job's definition", err)
+		} else {
+			last.files, last.err = v.steps.Workspace().Written(ctx, b, on)
+		}
 		last.isValid = true
 		time.AfterFunc(min(searchPause*time.Since(began), 5*time.Minute), last.forget)
 	}
-	if !v.isRunning() { // from then on, the agent itself puts files there, such as the home archive
+	if _, isRunning := v.state(); !isRunning { // from then on, the agent itself puts files there, such as the home archive
 		return nil, ErrNotRunning
 	}
 	isHidden := func(f workspace.WrittenFile) bool { return f.Stays && q.WithoutStaying }
 	return slices.DeleteFunc(slices.Clone(last.files), isHidden), last.err
-}
-
-func (v *View) searchWritten(ctx context.Context) ([]workspace.WrittenFile, error) {
-	b, err := v.steps.Load(ctx)
-	if err != nil {
-		return nil, v.WithoutDetails("cannot load the job's definition", err)
-	}
-	on, _ := v.state()
-	return v.steps.Workspace().Written(ctx, b, on)
 }
 
 const (

@@ -40,18 +40,12 @@ func New(s *steps.Steps, state func() (on *workspace.OnDisk, isRunning bool)) *V
 	return &View{Job: s.Job, steps: s, state: state, watched: make(chan struct{}, 1)}
 }
 
-func (v *View) isRunning() bool {
-	_, isRunning := v.state()
-	return isRunning
-}
-
 // Watch asks for the growing logs, because a user follows them.
 func (v *View) Watch() { wake.Up(v.watched) }
 
 // Watched has a value after a call of Watch. The attempt then calls SendLogs.
 func (v *View) Watched() <-chan struct{} { return v.watched }
 
-// IsWatching reports whether the logs are being sent.
 func (v *View) IsWatching() bool { return v.watching.Load() }
 
 // SendLogs sends the logs in the background, until ctx ends or no user watches. It does nothing while they are being

@@ -26,7 +26,6 @@ import (
 	"consort/shared/siteapi"
 )
 
-// Steps are the steps of one attempt.
 type Steps struct {
 	*job.Job
 	Inputs *inputs.Stager
@@ -36,7 +35,6 @@ type Steps struct {
 	chosen   atomic.Pointer[kinds]
 }
 
-// kinds is a choice of workspace and launch.
 type kinds struct {
 	traits
 	workspace workspace.Workspace

@@ -30,6 +30,7 @@ type Failure = job.Failure
 type run struct {
 	*steps.Steps
 	prepared steps.Prepared
+	onDisk   workspace.OnDisk
 	batch    *batch.Job // nil until the job is prepared
 	wake     chan struct{}
 }
@@ -40,21 +41,18 @@ func newRun(site *job.Services, lease siteapi.Lease) *run {
 	return &run{Steps: steps.New(j, new(launch.Order).Join(lease.Created), nil), wake: make(chan struct{}, 1)}
 }
 
-func (r *run) onDisk() *workspace.OnDisk {
-	return &workspace.OnDisk{Job: r.Job, Prepared: r.prepared.Workspace}
-}
-
 // prepare prepares the job, and begins to follow its batch job.
 func (r *run) prepare(ctx context.Context) (err error) {
 	if r.prepared, err = r.Prepare(ctx, func(batch.Placement, bool) {}); err != nil {
 		return err
 	}
-	r.batch = r.Batch.Follow(r.prepared.Plan.Spec(r.onDisk()), batch.Ref{Submitted: r.prepared.Facts.Staged}, func() { wake.Up(r.wake) })
+	r.onDisk = workspace.OnDisk{Job: r.Job, Prepared: r.prepared.Workspace}
+	r.batch = r.Batch.Follow(r.prepared.Plan.Spec(&r.onDisk), batch.Ref{Submitted: r.prepared.Facts.Staged}, func() { wake.Up(r.wake) })
 	return nil
 }
 
 func (r *run) ended(end batch.Record) *workspace.Ended {
-	e := &workspace.Ended{OnDisk: *r.onDisk(), Facts: r.prepared.Facts, End: end}
+	e := &workspace.Ended{OnDisk: r.onDisk, Facts: r.prepared.Facts, End: end}
 	launch.AddRecord(&e.Facts, end)
 	e.Facts.Software = slices.Concat(e.Facts.Software, launch.ReadVersions(r.Dir.Meta(), r.prepared.Plan.AskedVersions))
 	return e
@@ -102,10 +100,8 @@ type Refusal struct {
 	Advice string // the setting that helps; empty: none is known
 }
 
-// Error returns the message of the batch system.
 func (f *Refusal) Error() string { return f.Err.Error() }
 
-// Unwrap returns the error of the submit.
 func (f *Refusal) Unwrap() error { return f.Err }
 
 const (
@@ -157,7 +153,7 @@ func (r *run) submit(ctx context.Context) error {
 	err := r.batch.Submit(ctx, func(reason string) { busy = reason })
 	switch {
 	case errors.Is(err, batch.ErrRejected):
-		return &Refusal{err, r.Batch.Advise(ctx, r.prepared.Plan.Spec(r.onDisk()), err)}
+		return &Refusal{err, r.Batch.Advise(ctx, r.prepared.Plan.Spec(&r.onDisk), err)}
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("the trial job was not accepted in time: %s", cmp.Or(busy, "the batch system does not "+
 			"respond"))

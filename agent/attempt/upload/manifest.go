@@ -25,7 +25,6 @@ type Sealed struct {
 	ManifestSize int64           `json:"manifestSize,omitempty"` // in bytes; 0: it was not written yet
 }
 
-// Store stores the list of the sealed outputs.
 func Store(dir jobdir.Dir, files []job.Output) (Sealed, error) {
 	data, err := json.Marshal(files)
 	if err != nil {

@@ -32,7 +32,6 @@ const valuesFile = "values.json"
 // Workspace implements workspace.Workspace.
 type Workspace struct{ project.Script }
 
-// New returns the workspace for the job of a stager.
 func New(stager *inputs.Stager, attempts workspace.Attempts) *Workspace {
 	return &Workspace{project.NewScript(stager, attempts)}
 }

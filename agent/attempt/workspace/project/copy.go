@@ -28,7 +28,6 @@ type Copy struct {
 	ownReading sync.Mutex   // held while the agent reads a file whose access time counts
 }
 
-// New returns the workspace for the job of a stager.
 func New(stager *inputs.Stager, attempts workspace.Attempts) *Copy {
 	return &Copy{Script: NewScript(stager, attempts)}
 }

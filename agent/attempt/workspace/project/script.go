@@ -29,7 +29,6 @@ type Script struct {
 	stager   *inputs.Stager
 }
 
-// NewScript returns these steps for the job of a stager.
 func NewScript(stager *inputs.Stager, attempts workspace.Attempts) Script {
 	return Script{Job: stager.Job, Attempts: attempts, stager: stager}
 }

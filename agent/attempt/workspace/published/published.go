@@ -24,7 +24,6 @@ type Workspace struct {
 	stager *inputs.Stager
 }
 
-// New returns the workspace for the job of a stager.
 func New(stager *inputs.Stager) *Workspace { return &Workspace{stager: stager} }
 
 func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission) (*workspace.Ready, error) {
