@@ -52,6 +52,7 @@ type Attempt struct {
 	turn      *launch.Turn
 	uploader  *upload.Uploader
 	waits     waits
+	progress  atomic.Pointer[siteapi.Report] // the last one of a reporter that has not stopped, or nil
 
 	current  atomic.Pointer[record]
 	changing sync.Mutex // held by save and amend, so that no change is lost; taken before mu

@@ -262,7 +262,7 @@ func TestStuckJobHasNoSlot(t *testing.T) {
 		if got := a.job.Slot.State().IsHeld; got != c.occupies || offers != want {
 			t.Errorf("step %d: it occupies a slot: %v, after %d offers; want %v, %d", i, got, offers, c.occupies, want)
 		}
-		if reason := reports.lastGiven.Facts.Reason; strings.Contains(reason, "another site") != (c.state == batch.Stuck) {
+		if reason := reports.given.Facts.Reason; strings.Contains(reason, "another site") != (c.state == batch.Stuck) {
 			t.Errorf("step %d: the reason is %q; want another site named only while it is stuck", i, reason)
 		}
 	}

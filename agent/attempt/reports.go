@@ -28,11 +28,11 @@ func (rt *Runtime) reportDelay() time.Duration {
 //
 // It has a goroutine only while it sends, because thousands of attempts can wait in the batch queue.
 type reporter struct {
-	a         *Attempt
-	lastGiven siteapi.Report // the last argument of report
-	ctx       context.Context
-	cancel    context.CancelFunc
-	wg        sync.WaitGroup
+	a      *Attempt
+	given  *siteapi.Report // the last argument of report, or nil
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
 	mu      sync.Mutex
 	latest  atomic.Pointer[siteapi.Report] // to be sent; nil: none
@@ -57,19 +57,21 @@ func (a *Attempt) reportReason(ctx context.Context, reason string) (stop func())
 func (r *reporter) stop() {
 	r.cancel()
 	r.wg.Wait()
+	r.a.progress.CompareAndSwap(r.given, nil)
 }
 
 // report sends a report soon, if it differs from the one before.
 func (r *reporter) report(state string, facts siteapi.Facts) {
-	if state == r.lastGiven.State && facts.Reason == r.lastGiven.Facts.Reason &&
-		len(facts.Notes) == len(r.lastGiven.Facts.Notes) {
+	if last := r.given; last != nil && state == last.State && facts.Reason == last.Facts.Reason &&
+		len(facts.Notes) == len(last.Facts.Notes) {
 		return
 	}
-	r.lastGiven = siteapi.Report{State: state, Facts: facts}
+	r.given = &siteapi.Report{State: state, Facts: facts}
+	r.a.progress.Store(r.given)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.latest.Store(new(r.lastGiven))
+	r.latest.Store(r.given)
 	if !r.sending {
 		r.sending = true
 		r.wg.Go(r.sendAll)
@@ -317,6 +319,9 @@ func (a *Attempt) usualReport() (siteapi.Report, bool) {
 		r.State = "submitted"
 	default:
 		r.State, r.Facts.Reason = "staging", a.rt.Site+": "+doingStaging
+	}
+	if own := a.progress.Load(); own != nil && own.State == r.State { // a reporter sends each reason only once
+		r.Facts.Reason = own.Facts.Reason
 	}
 	return r, true
 }

@@ -68,3 +68,20 @@ func TestExpectedWaitIsReportedSoon(t *testing.T) {
 		t.Errorf("reported %q, want %q", got, want)
 	}
 }
+
+func TestEndOfWaitKeepsReasonOfStage(t *testing.T) {
+	const refusal = "the batch system is not accepting jobs"
+	got := watchReasons(t, func(ctx context.Context, a *Attempt) {
+		observe := retry.Observe(ctx)
+		observe(retry.Expected("waits for earlier jobs"))
+		time.Sleep(time.Minute + time.Second/2)
+		observe(nil)
+
+		unsent, cancel := context.WithCancel(ctx)
+		cancel()
+		a.startReports(unsent).report("staging", siteapi.Facts{Reason: refusal})
+	})
+	if want := []string{"3s meudon: waits for earlier jobs", "1m1s " + refusal}; !slices.Equal(got, want) {
+		t.Errorf("reported %q, want %q", got, want)
+	}
+}
