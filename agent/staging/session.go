@@ -16,7 +16,6 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sync/errgroup"
 
-	"consort/agent/transfer"
 	"consort/shared/keepalive"
 	"consort/shared/siteapi"
 )
@@ -48,7 +47,7 @@ type lane struct {
 func (u *Uploader) connectTo(
 	ctx context.Context, stop context.CancelFunc, server Server, version string,
 ) (*session, error) {
-	nc, err := dialer{proxy: transfer.Proxies()}.dial(ctx, server.Addr)
+	nc, err := u.cfg.Dial(ctx, server.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the SFTP server: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -26,6 +27,8 @@ type Config struct {
 	Logger  *slog.Logger  // required
 
 	Limit *transfer.Limit // of the bandwidth; may be nil
+	// Dial connects to an address; nil: directly, or through the proxy that the environment names.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	KeepAlive    time.Duration // interval of keep-alive requests, default 15 s
 	LoginTimeout time.Duration // to log in, default 30 s
@@ -51,6 +54,9 @@ type Uploader struct {
 func NewUploader(cfg Config) (*Uploader, error) {
 	if cfg.Addr == "" || cfg.Site == "" || cfg.Signer == nil || cfg.HostKey == nil || cfg.Logger == nil {
 		return nil, errors.New("uploader: Addr, Site, Signer, HostKey and Logger are required")
+	}
+	if cfg.Dial == nil {
+		cfg.Dial = dialer{proxy: transfer.Proxies()}.dial
 	}
 
 	cfg.KeepAlive = cmp.Or(cfg.KeepAlive, 15*time.Second)
