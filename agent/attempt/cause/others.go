@@ -108,7 +108,6 @@ var lacksPMI = lazyregexp.New(`OMPI was not built with SLURM's PMI support`)
 // LacksPMI reports whether standard error shows that the site's launcher does not suit the code's MPI library.
 func LacksPMI(stderr []byte) bool { return lacksPMI.Match(stderr) }
 
-
 const texProgram = `\b((pdf|xe|lua)?(la)?tex|latexmk|dvipng|dvips|kpsewhich)`
 
 // missingTeX matches the words of shells, make, Python, Matplotlib and TeX itself.

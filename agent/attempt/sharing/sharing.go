@@ -130,9 +130,8 @@ func habitIn(text []byte) string {
 	return ""
 }
 
-
 // Findings is what a file of a script says about its batch job.
 type Findings struct {
-	Sign string // see SignInProgram
+	Sign        string // see SignInProgram
 	ControlsJob bool
 }
