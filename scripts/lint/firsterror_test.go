@@ -21,7 +21,7 @@ var (
 	errorName = regexp.MustCompile(`(^|\.)err$|Err(\(\))?$|^refusal$`)
 	// harmlessCall matches functions that may run after a failure: they check, describe an error, or clean up.
 	harmlessCall = regexp.MustCompile(
-		`(^|\.)([cC]heck|[cC]lose|[eE]rr|invalid)\w*$|Error$|\.Allow$|^(errors\.New|context\.Cause|httperror\.\w+)$`)
+		`(^|\.)([cC]heck|[cC]lose|[eE]rr|invalid)\w*$|Error$|\.(Allow|PreparationFailure)$|^(errors\.New|context\.Cause|httperror\.\w+)$`)
 )
 
 // TestNoActionFollowsFailedCheck finds cmp.Or(check(), act()). Go evaluates all arguments, so act runs in any case.
