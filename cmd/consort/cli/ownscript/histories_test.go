@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -15,10 +14,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
-	"consort/shared/delivery"
-	"consort/shared/filelist"
-	"consort/shared/userapi"
+	"consort/shared/script"
 )
 
 var (
@@ -27,15 +25,24 @@ var (
 )
 
 // TestNoContentIsLost plays random histories in one directory, with the code of "consort run" that needs no server.
-// Every content that was ever there must stay somewhere below it, unless the user or a completed script has replaced it.
+// model_test.go says what the directory must have after each step.
 func TestNoContentIsLost(t *testing.T) {
 	happened := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*histories; seed++ {
-		h := &scenario{
-			T: t, Rand: rand.New(rand.NewPCG(seed, 0)), dir: delivery.WithoutLinks(t.TempDir()),
-			owed: map[string]string{}, released: map[string]bool{}, happened: happened, stateDir: t.TempDir(),
+		h := &scenario{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), stateDir: t.TempDir(), happened: happened, ledger: newLedger()}
+		var err error
+		h.dir, err = filepath.EvalSymlinks(t.TempDir())
+		h.must(err)
+
+		for _, p := range pick(h, nil, storePaths, append([]string{database}, storePaths...)) {
+			h.userWrites(p, h.content("user", p))
 		}
-		steps := []func(){h.edit, h.edit, h.start, h.start, h.start, h.finish, h.finish, h.finishTwo, h.kill, h.expire}
+		steps := []func(){h.edit, h.edit, h.finish, h.finish, h.repeat, h.repeat, h.removeOutput, h.kill}
+		if seed%2 == 0 { // the steps of one array would rarely follow each other among all the others
+			steps = append(steps, h.startArray, h.rerun, h.rerun, h.rerun)
+		} else {
+			steps = append(steps, h.start, h.start, h.start, h.startArray, h.rerun, h.finishTwo, h.expire)
+		}
 		for i := 0; i < 50 && !t.Failed(); i++ {
 			pick(h, steps...)()
 			h.checkContents()
@@ -44,9 +51,7 @@ func TestNoContentIsLost(t *testing.T) {
 			t.Fatalf("repeat this history with -seed %d -histories 1:\n%s", seed, strings.Join(h.log, "\n"))
 		}
 	}
-	for _, event := range []string{
-		"kill", "wait", "expiry", delivery.BackedUp.String(), delivery.MovedAway.String(), delivery.Removed.String(),
-	} {
+	for _, event := range []string{"kill", "wait", "expiry", "retry", "only-failed", "repetition", "contest", "removal"} {
 		if happened[event] == 0 && *histories >= 40 {
 			t.Errorf("no history had %q, want some", event)
 		}
@@ -56,237 +61,268 @@ func TestNoContentIsLost(t *testing.T) {
 type scenario struct {
 	*testing.T
 	*rand.Rand
-	dir      string
-	stateDir string
-	log      []string
-	numbers  int
-	pending  []*playedJob
-	owed     map[string]string // where each content was seen
-	released map[string]bool   // contents that may be gone
-	happened map[string]int
+	ledger
+	dir, stateDir      string
+	log                []string
+	numbers            int
+	pending, delivered []*playedRun
+	happened           map[string]int
 }
 
-// playedJob is a job that has ended, and whose files the server has.
-type playedJob struct {
-	userapi.Job
-	origin     Origin
-	dir, sweep string
-	received   map[string]string // contents by path
-	outputs    map[string]string
+// playedRun is a single job, a row or an array.
+type playedRun struct {
+	isRow, isArray bool
+	dir            string // for the results, relative to the project
+	newest         *playedVersion
+	jobs           []*playedJob // the current ones
+	record         []byte       // of the client
+
+	last       tree            // the project after the last delivery or submission; nil before the first delivery
+	isFinished bool            // all current jobs were delivered
+	wasKilled  bool            // its last delivery was
+	disturbed  map[string]bool // paths that have changed between its deliveries
+
+	hasFilledRemains bool // see replacesRemainsLater
 }
+
+// playedVersion is one upload of the project.
+type playedVersion struct {
+	name     string
+	folder   script.Folder
+	received tree
+	atStart  disk
+}
+
+const (
+	zarrStore   = "m.zarr"
+	casaTable   = "t.ms"
+	database    = "c.db"
+	journalFile = "c.db-wal"
+)
 
 var (
-	plainPaths = []string{"a.txt", "b.txt", "out/1.txt", "out/2.txt", "out/3.txt", "x", "x/y"}
-	storePaths = []string{"m.zarr/0", "m.zarr/1", "m.zarr/2"}
+	storePaths = []string{"m.zarr/.zarray", "m.zarr/0", "m.zarr/1", "m.zarr/2", "m.zarr/3"}
+	allPaths   = append([]string{
+		"a.txt", "b.txt", "out/1.txt", "out/2.txt", "x", "x/y", "t.ms/table.dat", "t.ms/table.f0", database, journalFile,
+	}, storePaths...)
 )
 
 func pick[T any](h *scenario, choices ...T) T { return choices[h.IntN(len(choices))] }
 
-func (h *scenario) unique(prefix string) string {
-	h.numbers++
-	return fmt.Sprint(prefix, h.numbers)
+func (h *scenario) must(err error) {
+	if err != nil {
+		h.Error(err)
+	}
 }
 
 func (h *scenario) logf(format string, args ...any) {
 	h.log = append(h.log, fmt.Sprintf(format, args...))
 }
 
-// contents returns the files below a directory, without Consort's markers and unfinished downloads.
-func contents(t *testing.T, dir string) map[string]string {
-	all := map[string]string{}
-	err := fs.WalkDir(os.DirFS(dir), ".", func(p string, e fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-		case delivery.UnfinishedJob(e.Name()) != "":
-			return fs.SkipDir
-		case e.Type().IsRegular() && e.Name() != rowFile:
-			var data []byte
-			data, err = os.ReadFile(filepath.Join(dir, p))
-			all[p] = string(data)
-		}
-		return err
-	})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
-	}
-	return all
+func (h *scenario) unique(prefix string) string {
+	h.numbers++
+	return fmt.Sprint(prefix, h.numbers)
 }
 
-func (h *scenario) checkContents() {
-	exists := map[string]bool{}
-	for p, content := range contents(h.T, h.dir) {
-		exists[content] = true
-		h.owed[content] = p
+func (h *scenario) content(author, p string) string {
+	if p == database {
+		return "SQLite format 3 " + h.unique(author)
 	}
-	for content, p := range h.owed {
-		if !exists[content] && !h.released[content] {
-			h.Errorf("the only copy of %q is lost; it was in %s", content, p)
-		}
+	return h.unique(author)
+}
+
+// metadata is the first content of a file that others need. All tasks create a store in the same way.
+func (h *scenario) metadata(author, p string) string {
+	if path.Dir(p) == zarrStore {
+		return "metadata"
 	}
+	return h.content(author, p)
 }
 
 // edit writes or removes a file, as the user does.
 func (h *scenario) edit() {
-	p := path.Join(pick(h, "", "", "res", "grid/1"), pick(h, slices.Concat(plainPaths, storePaths)...))
-	local := filepath.Join(h.dir, p)
-	if strings.HasPrefix(p, "grid/") && ReadRowFolder(filepath.Join(h.dir, "grid/1")).Sweep == "" {
+	dir, p := pick(h, "", "", "", "res", "grid/1"), pick(h, pick(h, allPaths, storePaths, []string{database, journalFile, journalFile})...)
+	if _, isRow := jobOfRow(filepath.Join(h.dir, dir)); dir == "grid/1" && !isRow {
 		return
 	}
-	if old, err := os.ReadFile(local); err == nil {
-		h.released[string(old)] = true
-	}
-
-	// These calls fail if a file or a directory is in the way, and then change nothing.
-	_ = os.Remove(local)
 	if h.IntN(4) == 0 {
-		h.logf("the user removes %s", p)
+		h.userRemoves(path.Join(dir, p))
 		return
 	}
-	content := h.unique("user")
-	h.logf("the user writes %s to %s", content, p)
-	_ = os.MkdirAll(filepath.Dir(local), 0o777)
-	_ = os.WriteFile(local, []byte(content), pick[fs.FileMode](h, 0o644, 0o644, 0o644, 0o444))
+
+	h.userWrites(path.Join(dir, p), h.content("user", p))
+	for _, needed := range neededBy(p) {
+		if _, err := os.Stat(filepath.Join(h.dir, dir, needed)); err != nil {
+			h.userWrites(path.Join(dir, needed), h.metadata("user", needed))
+		}
+	}
 }
 
-// start runs a single job, or the rows of a new sweep that has the name of the earlier ones.
+func (h *scenario) userRemoves(p string) {
+	local := filepath.Join(h.dir, p)
+	if old, err := os.ReadFile(local); err == nil {
+		h.logf("the user removes %s", p)
+		h.replacedByUser[string(old)] = true
+		h.must(os.Remove(local))
+	}
+}
+
+func (h *scenario) userWrites(p, content string) {
+	h.userRemoves(p)
+	local, now := filepath.Join(h.dir, p), time.Now()
+	_ = os.MkdirAll(filepath.Dir(local), 0o777) // WriteFile fails too if something is in the way
+	if os.WriteFile(local, []byte(content), pick[fs.FileMode](h, 0o644, 0o644, 0o644, 0o444)) == nil {
+		h.logf("the user writes %s to %s", content, p)
+		h.must(os.Chtimes(local, now, now)) // the clock of a file system lags
+		h.edits[p] = h.look()[p]
+	}
+}
+
+// removeOutput removes a result of a recent download, or all files of its dataset.
+func (h *scenario) removeOutput() {
+	r := h.recent()
+	if r == nil {
+		return
+	}
+	results := pick(h, r.jobs...).results
+	if len(results) == 0 {
+		return
+	}
+	chosen, isWhole := pick(h, results.paths()...), h.IntN(3) == 0
+	for _, p := range results.paths() {
+		if p == chosen || isWhole && results.unitOf(p) == results.unitOf(chosen) {
+			h.userRemoves(path.Join(r.dir, p))
+		}
+	}
+}
+
+func (h *scenario) upload(r *playedRun, without []string) {
+	v := &playedVersion{name: h.unique("v"), folder: h.submit(r, without), received: tree{}, atStart: h.look()}
+	for _, f := range v.folder {
+		if file, found := v.atStart[f.Path]; found {
+			v.received[f.Path] = file.content
+		}
+	}
+	h.logf("%s is submitted for %q without %v", v.name, r.dir, without)
+	r.newest = v
+}
+
+// start runs a single job, or a row of a new sweep that has the name of the earlier ones.
 func (h *scenario) start() {
-	c := Command{
-		Dir: h.dir, Words: []string{"true"}, Account: new(Account), Notef: func(string, ...any) {}, StateDir: h.stateDir,
-		Results: pick(h, "", "", "res", "grid"), Without: pick(h, nil, nil, []string{"out", "m.zarr"}, []string{"*.txt"}),
-	}
-	rows := []string{""}
-	if c.Results == "grid" {
-		c.Sweep = "grid"
-		rows = []string{"1", "2"}
-	}
-	s, err := Read(h.Context(), c)
-	if err != nil {
-		h.Fatal(err)
-	}
-	received := contents(h.T, h.dir)
-	maps.DeleteFunc(received, func(p, _ string) bool { return s.Origin.Sent[p] == "" })
-
-	for _, row := range rows {
-		j := &playedJob{origin: s.Origin, dir: filepath.Join(s.Origin.Results, row), sweep: c.Sweep, received: received}
-		j.ID = h.unique("j")
-		j.Phase = pick(h, "COMPLETED", "COMPLETED", "ERROR", "ABORTED")
-		j.Attempts = []userapi.Attempt{{CollectsAll: true, Removed: []byte{byte(h.Uint32()), byte(h.Uint32())}}}
-		j.outputs = h.outputs(received)
-		h.pending = append(h.pending, j)
-		h.logf("%s starts without %v, is %s, and has for %q: %v", j.ID, c.Without, j.Phase, j.origin.Shown(j.dir), j.outputs)
-	}
+	r := &playedRun{dir: pick(h, "", "", "", "res", "grid/1", "grid/2"), disturbed: map[string]bool{}}
+	r.isRow = path.Dir(r.dir) == "grid"
+	h.upload(r, pick(h, nil, nil, nil, []string{"out", zarrStore}, []string{"*.txt", zarrStore + "/2"}))
+	r.jobs = []*playedJob{h.play(r.newest, "")}
+	h.pending = append(h.pending, r)
 }
 
-func (h *scenario) outputs(received map[string]string) map[string]string {
-	outputs := map[string]string{}
-	for range h.IntN(6) {
-		p := pick(h, slices.Concat(plainPaths, storePaths)...)
-		outputs[p] = h.unique("result")
-		if received[p] != "" && h.IntN(4) == 0 {
-			outputs[p] = received[p]
-		}
-		if slices.Contains(storePaths, p) {
-			outputs["m.zarr/.zarray"] = "metadata"
-		}
+func (h *scenario) startArray() {
+	if lacksMetadata(h.look().tree()) {
+		return
 	}
-	if outputs["x"] != "" {
-		delete(outputs, "x/y")
+	r := &playedRun{isArray: true, dir: pick(h, "", "", "", "res"), disturbed: map[string]bool{}}
+	h.upload(r, nil)
+	for _, task := range []string{"0", "1", "2"} {
+		r.jobs = append(r.jobs, h.play(r.newest, task))
 	}
-	return outputs
+	h.pending = append(h.pending, r)
 }
 
-// take returns a job whose delivery begins, or nil.
-func (h *scenario) take() *playedJob {
+// rerun gives the failed tasks of an array new jobs, with "consort sweep retry" or with --only-failed.
+func (h *scenario) rerun() {
+	r := h.recent()
+	if r == nil || !r.isArray || !slices.ContainsFunc(r.jobs, (*playedJob).hasFailed) {
+		return
+	}
+	if chunk := pick(h, storePaths[1:]...); h.IntN(3) == 0 {
+		h.userRemoves(chunk)
+	}
+	how, now := pick(h, "retry", "only-failed", "only-failed"), h.look().tree()
+	if hasEditedOutputOfFailed(r, now) || hasFailedInOthersChunk(r) {
+		return
+	}
+	if how == "only-failed" && (lacksMetadata(now) || hasLostChunkForOtherDir(r, now)) {
+		return
+	}
+	h.happened[how]++
+	h.logf("%s of %s:", how, r.newest.name)
+	if how == "only-failed" {
+		h.upload(r, nil)
+		r.noteResubmission()
+	}
+
+	for i, j := range r.jobs {
+		if j.hasFailed() {
+			r.jobs[i] = h.play(r.newest, j.Row)
+			for leavesChunksOfFailed(r, j, r.jobs[i]) {
+				r.jobs[i] = h.play(r.newest, j.Row)
+			}
+			r.jobs[i].previous = j
+		}
+	}
+	r.isFinished = false
+	h.deliver(h.Context(), r, r.dir)
+}
+
+// recent returns a run that was delivered, mostly the last one, or nil.
+func (h *scenario) recent() *playedRun {
+	if len(h.delivered) == 0 {
+		return nil
+	}
+	return pick(h, h.delivered[len(h.delivered)-1], h.delivered[len(h.delivered)-1], pick(h, h.delivered...))
+}
+
+// take returns a run whose delivery begins, or nil.
+func (h *scenario) take() *playedRun {
 	if len(h.pending) == 0 {
 		return nil
 	}
 	i := h.IntN(len(h.pending))
-	j := h.pending[i]
+	r := h.pending[i]
 	h.pending = slices.Delete(h.pending, i, i+1)
-	h.logf("%s is delivered", j.ID)
-
-	for p, content := range j.outputs {
-		if j.Phase == "COMPLETED" && j.dir == h.dir && content != j.received[p] {
-			h.released[j.received[p]] = true
-		}
-	}
-	return j
+	return r
 }
 
 func (h *scenario) expire() {
-	if len(h.pending) > 0 {
-		h.logf("%s expires", h.pending[0].ID)
-		h.pending = h.pending[1:]
+	if r := h.take(); r != nil {
+		h.logf("%s expires", r.newest.name)
 		h.happened["expiry"]++
 	}
 }
 
-// outputsOf returns the results of a job, from their contents by stored path. Their download first calls downloading.
-func outputsOf(job *userapi.Job, files map[string]string, downloading func()) Outputs {
-	out := Outputs{Job: job}
-	for _, p := range slices.Sorted(maps.Keys(files)) {
-		data := []byte(files[p])
-		out.Files = append(out.Files, userapi.Member{Path: p, Size: int64(len(data)), SHA256: filelist.Hash(data)})
+// deliver downloads a run, and compares the project with the model. The user may edit during a job's download.
+func (h *scenario) deliver(ctx context.Context, r *playedRun, dir string) {
+	h.begin(r, dir)
+	c := h.newComparison(r, dir)
+	downloading := func() {}
+	if !r.isArray && h.IntN(3) == 0 {
+		downloading = sync.OnceFunc(func() {
+			h.edit()
+			c.before = h.look()
+		})
 	}
-	out.Download = func(dir string, names map[int]string) error {
-		downloading()
-		for i, name := range names {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(files[out.Files[i].Path]), 0o644); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	return out
-}
 
-func (j *playedJob) deliver(ctx context.Context, downloading, waiting func()) (delivery.Report, error) {
-	out := outputsOf(&j.Job, j.outputs, downloading)
-	out.Waiting = waiting
-	report, _, err := j.origin.Deliver(ctx, j.dir, j.sweep, out)
-	return report, errors.Join(err, j.saveProducts())
-}
-
-func (j *playedJob) saveProducts() error {
-	if j.sweep != "" { // the rows share their record, and can be delivered at once
-		return nil
-	}
-	return j.origin.SaveProducts(context.Background())
-}
-
-func (h *scenario) delivered(j *playedJob, report delivery.Report, err error) {
-	if err != nil {
-		h.Errorf("the delivery of %s fails: %v", j.ID, err)
-	}
-	for p, content := range j.outputs {
-		h.owed[content] = "the output " + p + " of " + j.ID
-	}
-	for outcome := range report {
-		h.happened[outcome.String()]++
-	}
+	said, err := h.download(ctx, r, dir, downloading, nil)
+	c.check(said)
+	h.end(r, dir, err)
 }
 
 func (h *scenario) finish() {
-	j := h.take()
-	if j == nil {
-		return
+	if r := h.take(); r != nil {
+		h.deliver(h.Context(), r, r.dir)
 	}
-	hadStore := contents(h.T, j.dir)["m.zarr/.zarray"] != ""
-	report, err := j.deliver(h.Context(), pick(h, func() {}, sync.OnceFunc(h.edit)), nil)
-	h.delivered(j, report, err)
+}
 
-	hasOutputIn := map[string]bool{}
-	for p := range j.outputs {
-		hasOutputIn[path.Dir(p)] = true
-	}
-	named := slices.Concat(slices.Collect(maps.Values(report))...)
-	for p, content := range contents(h.T, j.dir) {
-		isWhole := j.sweep != "" || path.Dir(p) == "m.zarr" && hasOutputIn["m.zarr"] && hadStore
-		isUnseen := j.outputs[p] == "" && (j.received[p] == "" || j.dir != h.dir)
-		isSilent := path.Dir(p) == "out" && hasOutputIn["out"] && !slices.Contains(named, filepath.Join(j.dir, p))
-		if isWhole && content != j.outputs[p] || isUnseen && isSilent {
-			h.Errorf("%s with %q passes for a result of %s", p, content, j.ID)
-		}
+// repeat downloads a run again, sometimes into a new directory that the user then deletes.
+func (h *scenario) repeat() {
+	r := h.recent()
+	switch {
+	case r == nil:
+	case r.isRow || h.IntN(3) > 0:
+		h.deliver(h.Context(), r, r.dir)
+	default:
+		h.deliver(h.Context(), r, "fresh")
+		h.must(os.RemoveAll(filepath.Join(h.dir, "fresh")))
 	}
 }
 
@@ -297,28 +333,34 @@ func (h *scenario) finishTwo() {
 	}
 	h.logf("two commands at once:")
 	first, second := h.take(), h.take()
+	h.begin(first, first.dir)
+	h.begin(second, second.dir)
 	var other sync.WaitGroup
-	var reports [2]delivery.Report
 	var errs [2]error
-	begin := sync.OnceFunc(func() {
+	startSecond := sync.OnceFunc(func() {
 		arrived := make(chan struct{})
 		arrive := sync.OnceFunc(func() { close(arrived) })
+		waiting := sync.OnceFunc(func() {
+			h.happened["wait"]++
+			arrive()
+		})
 		other.Go(func() {
 			defer arrive()
-			reports[1], errs[1] = second.deliver(h.Context(), arrive, func() { h.happened["wait"]++; arrive() })
+			_, errs[1] = h.download(h.Context(), second, second.dir, arrive, waiting)
 		})
 		<-arrived
 	})
 
-	reports[0], errs[0] = first.deliver(h.Context(), begin, nil)
-	begin()
+	_, errs[0] = h.download(h.Context(), first, first.dir, startSecond, nil)
+	startSecond()
 	other.Wait()
-	for i, j := range []*playedJob{first, second} {
-		if errors.Is(errs[i], delivery.ErrDisturbed) && first.dir != second.dir {
-			h.logf("%s was disturbed, and is delivered again", j.ID)
-			reports[i], errs[i] = j.deliver(h.Context(), func() {}, nil)
+	for i, r := range []*playedRun{first, second} {
+		if errors.Is(errs[i], errDisturbed) && first.dir != second.dir {
+			h.logf("%s was disturbed, and is delivered again", r.newest.name)
+			_, errs[i] = h.download(h.Context(), r, r.dir, func() {}, nil)
 		}
-		h.delivered(j, reports[i], errs[i])
+		h.end(r, r.dir, errs[i])
+		r.last = tree{} // either command may have come last
 	}
 }
 
@@ -336,22 +378,22 @@ func (m *mortal) Err() error {
 	return nil
 }
 
-// kill ends a command in the middle of its delivery. The job is delivered again later, unless it expires.
+// kill ends a command in the middle of its delivery. The run is delivered again later, unless it expires.
 func (h *scenario) kill() {
-	j := h.take()
-	if j == nil {
+	r := h.take()
+	if r == nil {
 		return
 	}
-	ctx := &mortal{context.Background(), h.IntN(6)}
+	ctx := &mortal{context.Background(), h.IntN(6 * len(r.jobs))}
 	defer func() {
 		if cause := recover(); cause == any(ctx) {
 			h.logf("that command is killed")
 			h.happened["kill"]++
-			h.pending = append(h.pending, j)
+			r.wasKilled = true
+			h.pending = append(h.pending, r)
 		} else if cause != nil {
 			panic(cause)
 		}
 	}()
-	report, err := j.deliver(ctx, func() {}, nil)
-	h.delivered(j, report, err)
+	h.deliver(ctx, r, r.dir)
 }
