@@ -171,6 +171,9 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 		if ids.IsScript(j.Definition) && s.cfg.State.Level() >= command.LevelFourthRelease {
 			file.ModifiedNs = f.ModifiedNs
 		}
+		if ids.IsScript(j.Definition) && s.cfg.State.Level() >= command.LevelFifthRelease {
+			file.Change = changes[f.Change]
+		}
 		body.Files = append(body.Files, file)
 	}
 	if err := checks.Wait(); err != nil {
@@ -182,6 +185,10 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 	answer, err := s.propose(ctx, a, body)
 	failpoint.Here("coordinator-between-manifest-parts")
 	return answer, err
+}
+
+var changes = map[siteapi.Change]command.File_Change{
+	siteapi.Written: command.File_WRITTEN, siteapi.PassedOn: command.File_PASSED_ON,
 }
 
 // checkSealed fails if the attempt has not sealed a file.

@@ -273,6 +273,56 @@ func (Input_Source) EnumDescriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21, 0}
 }
 
+// Change says why a file is among the results of a script.
+type File_Change int32
+
+const (
+	File_UNREPORTED File_Change = 0
+	File_WRITTEN    File_Change = 1
+	File_PASSED_ON  File_Change = 2 // untouched, but part of a dataset or a database that the script has changed
+)
+
+// Enum value maps for File_Change.
+var (
+	File_Change_name = map[int32]string{
+		0: "UNREPORTED",
+		1: "WRITTEN",
+		2: "PASSED_ON",
+	}
+	File_Change_value = map[string]int32{
+		"UNREPORTED": 0,
+		"WRITTEN":    1,
+		"PASSED_ON":  2,
+	}
+)
+
+func (x File_Change) Enum() *File_Change {
+	p := new(File_Change)
+	*p = x
+	return p
+}
+
+func (x File_Change) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (File_Change) Descriptor() protoreflect.EnumDescriptor {
+	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
+}
+
+func (File_Change) Type() protoreflect.EnumType {
+	return &file_coordinator_command_command_proto_enumTypes[4]
+}
+
+func (x File_Change) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use File_Change.Descriptor instead.
+func (File_Change) EnumDescriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60, 0}
+}
+
 type ChangeStay_Change int32
 
 const (
@@ -315,11 +365,11 @@ func (x ChangeStay_Change) String() string {
 }
 
 func (ChangeStay_Change) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
 }
 
 func (ChangeStay_Change) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[4]
+	return &file_coordinator_command_command_proto_enumTypes[5]
 }
 
 func (x ChangeStay_Change) Number() protoreflect.EnumNumber {
@@ -361,11 +411,11 @@ func (x SetAccess_Kind) String() string {
 }
 
 func (SetAccess_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[6].Descriptor()
 }
 
 func (SetAccess_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[5]
+	return &file_coordinator_command_command_proto_enumTypes[6]
 }
 
 func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
@@ -413,11 +463,11 @@ func (x Value_Type) String() string {
 }
 
 func (Value_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[6].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[7].Descriptor()
 }
 
 func (Value_Type) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[6]
+	return &file_coordinator_command_command_proto_enumTypes[7]
 }
 
 func (x Value_Type) Number() protoreflect.EnumNumber {
@@ -468,11 +518,11 @@ func (x ImportOutcome_Kind) String() string {
 }
 
 func (ImportOutcome_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[7].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[8].Descriptor()
 }
 
 func (ImportOutcome_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[7]
+	return &file_coordinator_command_command_proto_enumTypes[8]
 }
 
 func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
@@ -6841,6 +6891,7 @@ type File struct {
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
 	Mode          uint32                 `protobuf:"varint,540,opt,name=mode,proto3" json:"mode,omitempty"`                               // permission bits, only in a checkpoint; 0: not known
 	ModifiedNs    int64                  `protobuf:"varint,541,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"` // since 1970, by the clock of the site; in a checkpoint or a script's result
+	Change        File_Change            `protobuf:"varint,900,opt,name=change,proto3,enum=consort.command.v1.File_Change" json:"change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6943,6 +6994,13 @@ func (x *File) GetModifiedNs() int64 {
 		return x.ModifiedNs
 	}
 	return 0
+}
+
+func (x *File) GetChange() File_Change {
+	if x != nil {
+		return x.Change
+	}
+	return File_UNREPORTED
 }
 
 // StageManifest stores one part of a manifest. It is invisible until Commit. The first part has number 0.
@@ -13231,7 +13289,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12/\n" +
-	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xaf\x02\n" +
+	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xa5\x03\n" +
 	"\x04File\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -13244,7 +13302,13 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"formerHash\x12\x19\n" +
 	"\x04mode\x18\x9c\x04 \x01(\rB\x04\x80\xb5\x18\fR\x04mode\x12&\n" +
 	"\vmodified_ns\x18\x9d\x04 \x01(\x03B\x04\x80\xb5\x18\fR\n" +
-	"modifiedNs\"\x8f\x01\n" +
+	"modifiedNs\x12>\n" +
+	"\x06change\x18\x84\a \x01(\x0e2\x1f.consort.command.v1.File.ChangeB\x04\x80\xb5\x18\x0eR\x06change\"4\n" +
+	"\x06Change\x12\x0e\n" +
+	"\n" +
+	"UNREPORTED\x10\x00\x12\v\n" +
+	"\aWRITTEN\x10\x01\x12\r\n" +
+	"\tPASSED_ON\x10\x02\"\x8f\x01\n" +
 	"\rStageManifest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -13771,353 +13835,355 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 	return file_coordinator_command_command_proto_rawDescData
 }
 
-var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
 var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
 	(SetDefinitionStatus_Status)(0),       // 2: consort.command.v1.SetDefinitionStatus.Status
 	(Input_Source)(0),                     // 3: consort.command.v1.Input.Source
-	(ChangeStay_Change)(0),                // 4: consort.command.v1.ChangeStay.Change
-	(SetAccess_Kind)(0),                   // 5: consort.command.v1.SetAccess.Kind
-	(Value_Type)(0),                       // 6: consort.command.v1.Value.Type
-	(ImportOutcome_Kind)(0),               // 7: consort.command.v1.ImportOutcome.Kind
-	(*Command)(nil),                       // 8: consort.command.v1.Command
-	(*Result)(nil),                        // 9: consort.command.v1.Result
-	(*LeaderStarted)(nil),                 // 10: consort.command.v1.LeaderStarted
-	(*CreateCluster)(nil),                 // 11: consort.command.v1.CreateCluster
-	(*FeatureLevel)(nil),                  // 12: consort.command.v1.FeatureLevel
-	(*InviteNode)(nil),                    // 13: consort.command.v1.InviteNode
-	(*AdmitNode)(nil),                     // 14: consort.command.v1.AdmitNode
-	(*Node)(nil),                          // 15: consort.command.v1.Node
-	(*RemoveNode)(nil),                    // 16: consort.command.v1.RemoveNode
-	(*MarkState)(nil),                     // 17: consort.command.v1.MarkState
-	(*RecordBackup)(nil),                  // 18: consort.command.v1.RecordBackup
-	(*Remove)(nil),                        // 19: consort.command.v1.Remove
-	(*Comparison)(nil),                    // 20: consort.command.v1.Comparison
-	(*BundleFile)(nil),                    // 21: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil),             // 22: consort.command.v1.PublishDefinition
-	(*SetDefinitionStatus)(nil),           // 23: consort.command.v1.SetDefinitionStatus
-	(*DeleteDraft)(nil),                   // 24: consort.command.v1.DeleteDraft
-	(*FreeAlias)(nil),                     // 25: consort.command.v1.FreeAlias
-	(*GrantSites)(nil),                    // 26: consort.command.v1.GrantSites
-	(*Migrate)(nil),                       // 27: consort.command.v1.Migrate
-	(*Parameter)(nil),                     // 28: consort.command.v1.Parameter
-	(*Input)(nil),                         // 29: consort.command.v1.Input
-	(*Gathering)(nil),                     // 30: consort.command.v1.Gathering
-	(*ResolveJob)(nil),                    // 31: consort.command.v1.ResolveJob
-	(*GatherRows)(nil),                    // 32: consort.command.v1.GatherRows
-	(*Folder)(nil),                        // 33: consort.command.v1.Folder
-	(*HoldFolder)(nil),                    // 34: consort.command.v1.HoldFolder
-	(*Resources)(nil),                     // 35: consort.command.v1.Resources
-	(*RaisedMemory)(nil),                  // 36: consort.command.v1.RaisedMemory
-	(*Retry)(nil),                         // 37: consort.command.v1.Retry
-	(*Credential)(nil),                    // 38: consort.command.v1.Credential
-	(*SaveCredential)(nil),                // 39: consort.command.v1.SaveCredential
-	(*DeleteCredential)(nil),              // 40: consort.command.v1.DeleteCredential
-	(*SiteChoice)(nil),                    // 41: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),                     // 42: consort.command.v1.CreateJob
-	(*After)(nil),                         // 43: consort.command.v1.After
-	(*Dependency)(nil),                    // 44: consort.command.v1.Dependency
-	(*UpdateJob)(nil),                     // 45: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                        // 46: consort.command.v1.RunJob
-	(*AbortJob)(nil),                      // 47: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),                    // 48: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),                   // 49: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                         // 50: consort.command.v1.Purge
-	(*GrantLeases)(nil),                   // 51: consort.command.v1.GrantLeases
-	(*Energy)(nil),                        // 52: consort.command.v1.Energy
-	(*CountStoredUse)(nil),                // 53: consort.command.v1.CountStoredUse
-	(*SetBudget)(nil),                     // 54: consort.command.v1.SetBudget
-	(*Lease)(nil),                         // 55: consort.command.v1.Lease
-	(*ReturnLease)(nil),                   // 56: consort.command.v1.ReturnLease
-	(*Usage)(nil),                         // 57: consort.command.v1.Usage
-	(*LogFile)(nil),                       // 58: consort.command.v1.LogFile
-	(*Transfer)(nil),                      // 59: consort.command.v1.Transfer
-	(*Fragment)(nil),                      // 60: consort.command.v1.Fragment
-	(*Software)(nil),                      // 61: consort.command.v1.Software
-	(*Config)(nil),                        // 62: consort.command.v1.Config
-	(*Facts)(nil),                         // 63: consort.command.v1.Facts
-	(*AttemptFiles)(nil),                  // 64: consort.command.v1.AttemptFiles
-	(*HomeArchive)(nil),                   // 65: consort.command.v1.HomeArchive
-	(*SiteFile)(nil),                      // 66: consort.command.v1.SiteFile
-	(*ReportAttempt)(nil),                 // 67: consort.command.v1.ReportAttempt
-	(*File)(nil),                          // 68: consort.command.v1.File
-	(*StageManifest)(nil),                 // 69: consort.command.v1.StageManifest
-	(*Output)(nil),                        // 70: consort.command.v1.Output
-	(*Stay)(nil),                          // 71: consort.command.v1.Stay
-	(*ChangeStay)(nil),                    // 72: consort.command.v1.ChangeStay
-	(*Commit)(nil),                        // 73: consort.command.v1.Commit
-	(*FailAttempt)(nil),                   // 74: consort.command.v1.FailAttempt
-	(*Stop)(nil),                          // 75: consort.command.v1.Stop
-	(*Checkpoint)(nil),                    // 76: consort.command.v1.Checkpoint
-	(*Manifest)(nil),                      // 77: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),                  // 78: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                       // 79: consort.command.v1.AddSite
-	(*LimitPersonalSites)(nil),            // 80: consort.command.v1.LimitPersonalSites
-	(*EnrolSite)(nil),                     // 81: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),                    // 82: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                      // 83: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),                  // 84: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),                // 85: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),                  // 86: consort.command.v1.Announcement
-	(*StartTests)(nil),                    // 87: consort.command.v1.StartTests
-	(*EndTests)(nil),                      // 88: consort.command.v1.EndTests
-	(*RequestTests)(nil),                  // 89: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),                 // 90: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),                // 91: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                       // 92: consort.command.v1.Retract
-	(*MarkSeen)(nil),                      // 93: consort.command.v1.MarkSeen
-	(*Names)(nil),                         // 94: consort.command.v1.Names
-	(*SaveUser)(nil),                      // 95: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),                 // 96: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),                     // 97: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                      // 98: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),            // 99: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),                   // 100: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),                     // 101: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),                   // 102: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),                   // 103: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),                    // 104: consort.command.v1.InviteUser
-	(*SetPassword)(nil),                   // 105: consort.command.v1.SetPassword
-	(*StartSession)(nil),                  // 106: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),                // 107: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),                   // 108: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),                  // 109: consort.command.v1.MarkNotified
-	(*Notice)(nil),                        // 110: consort.command.v1.Notice
-	(*SetWebhook)(nil),                    // 111: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),                     // 112: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                      // 113: consort.command.v1.ShareJob
-	(*AddLink)(nil),                       // 114: consort.command.v1.AddLink
-	(*RevokeLink)(nil),                    // 115: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),                     // 116: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                      // 117: consort.command.v1.PutFirst
-	(*Value)(nil),                         // 118: consort.command.v1.Value
-	(*BeginUpload)(nil),                   // 119: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),                  // 120: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),                  // 121: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),                // 122: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),                     // 123: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),                   // 124: consort.command.v1.ChangeSweep
-	(*SweepLimits)(nil),                   // 125: consort.command.v1.SweepLimits
-	(*PassSweep)(nil),                     // 126: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 127: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 128: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 129: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 130: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 131: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),                  // 132: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 133: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 134: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 135: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 136: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 137: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 138: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 139: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 140: consort.command.v1.FolderPart
-	(*StoreSources)(nil),                  // 141: consort.command.v1.StoreSources
-	(*SignScript)(nil),                    // 142: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 143: consort.command.v1.ExpireScript
-	(*After_Condition)(nil),               // 144: consort.command.v1.After.Condition
-	(*ResetRows_Row)(nil),                 // 145: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 146: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 147: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 148: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 149: google.protobuf.EnumValueOptions
+	(File_Change)(0),                      // 4: consort.command.v1.File.Change
+	(ChangeStay_Change)(0),                // 5: consort.command.v1.ChangeStay.Change
+	(SetAccess_Kind)(0),                   // 6: consort.command.v1.SetAccess.Kind
+	(Value_Type)(0),                       // 7: consort.command.v1.Value.Type
+	(ImportOutcome_Kind)(0),               // 8: consort.command.v1.ImportOutcome.Kind
+	(*Command)(nil),                       // 9: consort.command.v1.Command
+	(*Result)(nil),                        // 10: consort.command.v1.Result
+	(*LeaderStarted)(nil),                 // 11: consort.command.v1.LeaderStarted
+	(*CreateCluster)(nil),                 // 12: consort.command.v1.CreateCluster
+	(*FeatureLevel)(nil),                  // 13: consort.command.v1.FeatureLevel
+	(*InviteNode)(nil),                    // 14: consort.command.v1.InviteNode
+	(*AdmitNode)(nil),                     // 15: consort.command.v1.AdmitNode
+	(*Node)(nil),                          // 16: consort.command.v1.Node
+	(*RemoveNode)(nil),                    // 17: consort.command.v1.RemoveNode
+	(*MarkState)(nil),                     // 18: consort.command.v1.MarkState
+	(*RecordBackup)(nil),                  // 19: consort.command.v1.RecordBackup
+	(*Remove)(nil),                        // 20: consort.command.v1.Remove
+	(*Comparison)(nil),                    // 21: consort.command.v1.Comparison
+	(*BundleFile)(nil),                    // 22: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),             // 23: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),           // 24: consort.command.v1.SetDefinitionStatus
+	(*DeleteDraft)(nil),                   // 25: consort.command.v1.DeleteDraft
+	(*FreeAlias)(nil),                     // 26: consort.command.v1.FreeAlias
+	(*GrantSites)(nil),                    // 27: consort.command.v1.GrantSites
+	(*Migrate)(nil),                       // 28: consort.command.v1.Migrate
+	(*Parameter)(nil),                     // 29: consort.command.v1.Parameter
+	(*Input)(nil),                         // 30: consort.command.v1.Input
+	(*Gathering)(nil),                     // 31: consort.command.v1.Gathering
+	(*ResolveJob)(nil),                    // 32: consort.command.v1.ResolveJob
+	(*GatherRows)(nil),                    // 33: consort.command.v1.GatherRows
+	(*Folder)(nil),                        // 34: consort.command.v1.Folder
+	(*HoldFolder)(nil),                    // 35: consort.command.v1.HoldFolder
+	(*Resources)(nil),                     // 36: consort.command.v1.Resources
+	(*RaisedMemory)(nil),                  // 37: consort.command.v1.RaisedMemory
+	(*Retry)(nil),                         // 38: consort.command.v1.Retry
+	(*Credential)(nil),                    // 39: consort.command.v1.Credential
+	(*SaveCredential)(nil),                // 40: consort.command.v1.SaveCredential
+	(*DeleteCredential)(nil),              // 41: consort.command.v1.DeleteCredential
+	(*SiteChoice)(nil),                    // 42: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),                     // 43: consort.command.v1.CreateJob
+	(*After)(nil),                         // 44: consort.command.v1.After
+	(*Dependency)(nil),                    // 45: consort.command.v1.Dependency
+	(*UpdateJob)(nil),                     // 46: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                        // 47: consort.command.v1.RunJob
+	(*AbortJob)(nil),                      // 48: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),                    // 49: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),                   // 50: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                         // 51: consort.command.v1.Purge
+	(*GrantLeases)(nil),                   // 52: consort.command.v1.GrantLeases
+	(*Energy)(nil),                        // 53: consort.command.v1.Energy
+	(*CountStoredUse)(nil),                // 54: consort.command.v1.CountStoredUse
+	(*SetBudget)(nil),                     // 55: consort.command.v1.SetBudget
+	(*Lease)(nil),                         // 56: consort.command.v1.Lease
+	(*ReturnLease)(nil),                   // 57: consort.command.v1.ReturnLease
+	(*Usage)(nil),                         // 58: consort.command.v1.Usage
+	(*LogFile)(nil),                       // 59: consort.command.v1.LogFile
+	(*Transfer)(nil),                      // 60: consort.command.v1.Transfer
+	(*Fragment)(nil),                      // 61: consort.command.v1.Fragment
+	(*Software)(nil),                      // 62: consort.command.v1.Software
+	(*Config)(nil),                        // 63: consort.command.v1.Config
+	(*Facts)(nil),                         // 64: consort.command.v1.Facts
+	(*AttemptFiles)(nil),                  // 65: consort.command.v1.AttemptFiles
+	(*HomeArchive)(nil),                   // 66: consort.command.v1.HomeArchive
+	(*SiteFile)(nil),                      // 67: consort.command.v1.SiteFile
+	(*ReportAttempt)(nil),                 // 68: consort.command.v1.ReportAttempt
+	(*File)(nil),                          // 69: consort.command.v1.File
+	(*StageManifest)(nil),                 // 70: consort.command.v1.StageManifest
+	(*Output)(nil),                        // 71: consort.command.v1.Output
+	(*Stay)(nil),                          // 72: consort.command.v1.Stay
+	(*ChangeStay)(nil),                    // 73: consort.command.v1.ChangeStay
+	(*Commit)(nil),                        // 74: consort.command.v1.Commit
+	(*FailAttempt)(nil),                   // 75: consort.command.v1.FailAttempt
+	(*Stop)(nil),                          // 76: consort.command.v1.Stop
+	(*Checkpoint)(nil),                    // 77: consort.command.v1.Checkpoint
+	(*Manifest)(nil),                      // 78: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),                  // 79: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                       // 80: consort.command.v1.AddSite
+	(*LimitPersonalSites)(nil),            // 81: consort.command.v1.LimitPersonalSites
+	(*EnrolSite)(nil),                     // 82: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),                    // 83: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                      // 84: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),                  // 85: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),                // 86: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),                  // 87: consort.command.v1.Announcement
+	(*StartTests)(nil),                    // 88: consort.command.v1.StartTests
+	(*EndTests)(nil),                      // 89: consort.command.v1.EndTests
+	(*RequestTests)(nil),                  // 90: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),                 // 91: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),                // 92: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                       // 93: consort.command.v1.Retract
+	(*MarkSeen)(nil),                      // 94: consort.command.v1.MarkSeen
+	(*Names)(nil),                         // 95: consort.command.v1.Names
+	(*SaveUser)(nil),                      // 96: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),                 // 97: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),                     // 98: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                      // 99: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),            // 100: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),                   // 101: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),                     // 102: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),                   // 103: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),                   // 104: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),                    // 105: consort.command.v1.InviteUser
+	(*SetPassword)(nil),                   // 106: consort.command.v1.SetPassword
+	(*StartSession)(nil),                  // 107: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),                // 108: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),                   // 109: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),                  // 110: consort.command.v1.MarkNotified
+	(*Notice)(nil),                        // 111: consort.command.v1.Notice
+	(*SetWebhook)(nil),                    // 112: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),                     // 113: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                      // 114: consort.command.v1.ShareJob
+	(*AddLink)(nil),                       // 115: consort.command.v1.AddLink
+	(*RevokeLink)(nil),                    // 116: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),                     // 117: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                      // 118: consort.command.v1.PutFirst
+	(*Value)(nil),                         // 119: consort.command.v1.Value
+	(*BeginUpload)(nil),                   // 120: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),                  // 121: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),                  // 122: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),                // 123: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),                     // 124: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),                   // 125: consort.command.v1.ChangeSweep
+	(*SweepLimits)(nil),                   // 126: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 127: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 128: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 129: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 130: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 131: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 132: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),                  // 133: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 134: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 135: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 136: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 137: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 138: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 139: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 140: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 141: consort.command.v1.FolderPart
+	(*StoreSources)(nil),                  // 142: consort.command.v1.StoreSources
+	(*SignScript)(nil),                    // 143: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 144: consort.command.v1.ExpireScript
+	(*After_Condition)(nil),               // 145: consort.command.v1.After.Condition
+	(*ResetRows_Row)(nil),                 // 146: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 147: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 148: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 149: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 150: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
-	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
-	11,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
-	13,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
-	14,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
-	15,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
-	16,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
-	12,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
-	17,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	20,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	18,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
-	22,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	23,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	42,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	45,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	46,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	47,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	48,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	49,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	50,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	51,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	67,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	69,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	73,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	74,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	78,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	56,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	79,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	81,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	82,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	84,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	85,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	86,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	87,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	88,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	89,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	90,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	91,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	34,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	72,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	119, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	120, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	121, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
-	92,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	93,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	95,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	96,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	97,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	98,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	100, // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	101, // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	105, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	106, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	107, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	104, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	113, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	114, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	115, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	102, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	103, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	108, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	109, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	111, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	112, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	116, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	117, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	27,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	137, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	138, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	139, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	142, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	143, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	141, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
-	80,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
-	31,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	32,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	122, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	123, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	124, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	126, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	127, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	128, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	53,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	54,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	99,  // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	130, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	133, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	135, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	19,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	39,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	40,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	11,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
+	12,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
+	14,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
+	15,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
+	16,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
+	17,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
+	13,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
+	18,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
+	21,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	19,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
+	23,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	24,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	43,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	46,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	47,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	48,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	49,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	50,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	51,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	52,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	68,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	70,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	74,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	75,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	79,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	57,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	80,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	82,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	83,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	85,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	86,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	87,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	88,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	89,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	90,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	91,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	92,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	35,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	73,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
+	120, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	121, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	122, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	93,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	94,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	96,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	97,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	98,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	99,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	101, // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	102, // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	106, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	107, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	108, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	105, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	114, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	115, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	116, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	103, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	104, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	109, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	110, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	112, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	113, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	117, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	118, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	28,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	25,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	26,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	27,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	138, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	139, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	140, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	143, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	144, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	142, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
+	81,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
+	32,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	33,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	123, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	124, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	125, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	127, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	128, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	129, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	54,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	55,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	100, // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	131, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	134, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	136, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	20,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	40,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	41,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 93: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	134, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	12,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	135, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	13,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 96: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	21,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	28,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	140, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	22,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	29,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	141, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
 	2,   // 100: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	3,   // 101: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	33,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	30,  // 103: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	29,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	43,  // 105: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
-	29,  // 106: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	68,  // 107: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	28,  // 108: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	38,  // 109: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	28,  // 110: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	29,  // 111: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	35,  // 112: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	37,  // 113: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	41,  // 114: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	129, // 115: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	43,  // 116: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
-	144, // 117: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
-	28,  // 118: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	29,  // 119: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	35,  // 120: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	41,  // 121: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	43,  // 122: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
-	55,  // 123: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	52,  // 124: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	57,  // 125: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	58,  // 126: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	59,  // 127: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	61,  // 128: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	62,  // 129: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	66,  // 130: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	64,  // 131: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
-	65,  // 132: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
-	63,  // 133: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	68,  // 134: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	71,  // 135: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	4,   // 136: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	68,  // 137: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	77,  // 138: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	63,  // 139: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	60,  // 140: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	63,  // 141: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	60,  // 142: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	77,  // 143: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	75,  // 144: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	36,  // 145: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	77,  // 146: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	76,  // 147: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	77,  // 148: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
-	70,  // 149: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	118, // 150: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	63,  // 151: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	60,  // 152: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	77,  // 153: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	83,  // 154: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 155: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	94,  // 156: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	94,  // 157: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 158: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	110, // 159: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 160: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 161: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	68,  // 162: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	68,  // 163: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	68,  // 164: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 165: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	125, // 166: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	113, // 167: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	125, // 168: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	145, // 169: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 170: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	146, // 171: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	131, // 172: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 173: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	58,  // 174: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	70,  // 175: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	132, // 176: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	68,  // 177: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	132, // 178: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 179: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	136, // 180: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	98,  // 181: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	68,  // 182: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	147, // 183: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	44,  // 184: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	148, // 185: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	149, // 186: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	187, // [187:187] is the sub-list for method output_type
-	187, // [187:187] is the sub-list for method input_type
-	187, // [187:187] is the sub-list for extension type_name
-	185, // [185:187] is the sub-list for extension extendee
-	0,   // [0:185] is the sub-list for field type_name
+	34,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	31,  // 103: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	30,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	44,  // 105: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
+	30,  // 106: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	69,  // 107: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	29,  // 108: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	39,  // 109: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	29,  // 110: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	30,  // 111: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	36,  // 112: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	38,  // 113: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	42,  // 114: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	130, // 115: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	44,  // 116: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
+	145, // 117: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
+	29,  // 118: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	30,  // 119: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	36,  // 120: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	42,  // 121: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	44,  // 122: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
+	56,  // 123: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	53,  // 124: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	58,  // 125: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	59,  // 126: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	60,  // 127: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	62,  // 128: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	63,  // 129: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	67,  // 130: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	65,  // 131: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	66,  // 132: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	64,  // 133: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	4,   // 134: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
+	69,  // 135: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	72,  // 136: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	5,   // 137: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	69,  // 138: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	78,  // 139: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	64,  // 140: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	61,  // 141: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	64,  // 142: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 143: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	78,  // 144: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	76,  // 145: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	37,  // 146: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	78,  // 147: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	77,  // 148: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	78,  // 149: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
+	71,  // 150: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	119, // 151: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	64,  // 152: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 153: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	78,  // 154: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	84,  // 155: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	43,  // 156: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	95,  // 157: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	95,  // 158: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	6,   // 159: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	111, // 160: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	6,   // 161: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	7,   // 162: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	69,  // 163: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	69,  // 164: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	69,  // 165: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	29,  // 166: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	126, // 167: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	114, // 168: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	126, // 169: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	146, // 170: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	43,  // 171: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	147, // 172: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	132, // 173: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	43,  // 174: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	59,  // 175: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	71,  // 176: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	133, // 177: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	69,  // 178: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	133, // 179: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	8,   // 180: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	137, // 181: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	99,  // 182: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	69,  // 183: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	148, // 184: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	45,  // 185: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	149, // 186: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	150, // 187: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	188, // [188:188] is the sub-list for method output_type
+	188, // [188:188] is the sub-list for method input_type
+	188, // [188:188] is the sub-list for extension type_name
+	186, // [186:188] is the sub-list for extension extendee
+	0,   // [0:186] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -14235,7 +14301,7 @@ func file_coordinator_command_command_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
-			NumEnums:      8,
+			NumEnums:      9,
 			NumMessages:   140,
 			NumExtensions: 2,
 			NumServices:   0,

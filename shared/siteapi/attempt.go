@@ -210,8 +210,20 @@ type ManifestFile struct {
 	// Stays is set for all files of a result that the site keeps instead of sending it; see StaysPath.
 	Stays bool `json:"stays,omitempty"`
 
+	// Change is set for the files of a script, unless an older program has handled them. No hash covers it.
+	Change Change `json:"change,omitempty"`
+
 	FileState
 }
+
+// Change says why a file is among the results of a script. AttemptFiles.Removed has the paths that it has removed.
+type Change string
+
+// The changes.
+const (
+	Written  Change = "written"  // even with the content that the script had received
+	PassedOn Change = "passedOn" // untouched, but part of a dataset or a database that the script has changed
+)
 
 // FileState is what a checkpoint keeps of a file or folder besides its content. The results of a script have only
 // the time. It is zero for all other files, and if an older program has handled them. No hash covers it.

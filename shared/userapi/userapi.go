@@ -248,6 +248,9 @@ type Member struct {
 	ContentType string `json:"contentType,omitempty"`
 
 	Modified time.Time `json:"modified,omitzero"` // when a script has written the file, by the clock of its site
+	// Change is "written" if a script has written the file, and "passedOn" if the file is an untouched part of a dataset
+	// or a database that the script has changed. It is empty for a published code, and with an older site or cluster.
+	Change siteapi.Change `json:"change,omitempty"`
 }
 
 // MemberList is one page of GET /api/v1/jobs/{id}/results/{result}/members?cursor=.

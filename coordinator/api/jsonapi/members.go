@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/api/response"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -64,10 +65,14 @@ func (h *Handlers) listMembers(c *fiber.Ctx) error {
 	for _, f := range filesFrom(members, skip, maxMembers) {
 		list.Members = append(list.Members, userapi.Member{
 			Path: f.Path, URL: base + request.EscapePath("results", out.Id, f.Path), SHA256: f.Sha256, Size: f.Size,
-			ContentType: f.ContentType, Modified: modifiedTime(f.ModifiedNs),
+			ContentType: f.ContentType, Modified: modifiedTime(f.ModifiedNs), Change: changes[f.Change],
 		})
 	}
 	return c.JSON(list)
+}
+
+var changes = map[command.File_Change]siteapi.Change{
+	command.File_WRITTEN: siteapi.Written, command.File_PASSED_ON: siteapi.PassedOn,
 }
 
 func modifiedTime(ns int64) time.Time {
