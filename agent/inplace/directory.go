@@ -84,7 +84,7 @@ func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder,
 		case filelist.IsFolder(file.Path):
 			edits = append(edits, Output{Name: file.Path, Original: filepath.Join(from, file.Path), IsDir: true})
 		case delivery.Hash(ctx, target) == file.SHA256:
-			same = append(same, target)
+			same = append(same, file.Path)
 		case err == nil && (!info.Mode().IsRegular() || info.Mode()&0o200 == 0):
 			return "", fmt.Errorf("%s is a symbolic link, a directory or read-only", target)
 		default:
@@ -96,7 +96,7 @@ func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder,
 		return "", err
 	}
 	d, report, err := f.Deliver(ctx, edits, same...)
-	if beside := report[delivery.BesideProtected]; beside != nil {
+	if beside := report.Paths[delivery.BesideProtected]; beside != nil {
 		return "", fmt.Errorf("a symbolic link, directory or read-only file is in the way of %s", beside[0])
 	}
 	return d.BackupDir(), err

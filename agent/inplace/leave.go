@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -100,28 +100,25 @@ func (f *Folder) delivery(ctx context.Context, outputs []Output) *delivery.Deliv
 		d.Row = f
 	}
 
-	originals := map[*delivery.File]string{}
 	for _, o := range outputs {
-		path := filepath.Join(f.Dir, o.Name)
-		if o.IsDir {
-			d.Folders = append(d.Folders, path)
-			continue
+		if name := path.Clean(o.Name); o.IsDir {
+			d.Folders = append(d.Folders, name)
+		} else {
+			d.Files = append(d.Files, &delivery.File{Path: name, Size: o.Size, Modified: o.Modified, Source: o.Original})
 		}
-		hash := sync.OnceValue(func() string { return delivery.Hash(ctx, o.Original) })
-		file := &delivery.File{Path: path, Size: o.Size, Modified: o.Modified, SHA256: hash}
-		d.Files = append(d.Files, file)
-		originals[file] = o.Original
 	}
 
-	d.Fetch = func(_ string, files []*delivery.File) error {
+	d.Hash = func(file *delivery.File) string { return delivery.Hash(ctx, file.Source.(string)) }
+	d.Fetch = func(staging string, files []*delivery.File) error {
 		for _, file := range files {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			if err := stage(originals[file], file.Staged); err != nil {
+			original, staged := file.Source.(string), filepath.Join(staging, file.Staged)
+			if err := stage(original, staged); err != nil {
 				return err
 			}
-			f.Modes.apply(file.Staged, originals[file])
+			f.Modes.apply(staged, original)
 		}
 		return nil
 	}

@@ -1,11 +1,18 @@
 package delivery
 
 import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,120 +30,159 @@ func (d *Delivery) backupBase() string {
 	return d.Dir
 }
 
-// Notes in the staging directory, which let a repetition continue the backup of an interrupted delivery.
-const (
-	backupNote  = "backup"  // has the name of backupRoot below BackupDir
-	clearedNote = "cleared" // the old datasets are in the backup, so the datasets here can already have new files
-)
-
-// backupRoot returns the directory for this delivery's backups. If an earlier delivery of the job has left backups, the
-// new ones get a subdirectory. Otherwise, two versions of a dataset or a database could mix there.
-func (r *run) backupRoot() (string, error) {
-	if r.backups != "" {
-		return r.backups, nil
+// backUp moves the local version of a unit from a place to the backup. A database moves before its journals.
+func (r *run) backUp(a Action, place string) error {
+	suffixes := []string{""}
+	if a.Kind == Database {
+		suffixes = slices.DeleteFunc(withJournals(""), func(suffix string) bool { return isGone(place + suffix) })
 	}
-	note := filepath.Join(r.staging(), backupNote)
-	if name, _ := os.ReadFile(note); filepath.IsLocal(string(name)) { // most deliveries have no note
-		r.backups = filepath.Join(r.BackupDir(), string(name))
-		return r.backups, nil
-	}
-
-	name := "."
-	for n := 2; r.look(filepath.Join(r.BackupDir(), name)) != nil; n++ {
-		name = "repeat-" + strconv.Itoa(n)
-	}
-	if err := os.WriteFile(note, []byte(name), 0o666); err != nil {
-		return "", err
-	}
-	r.backups = filepath.Join(r.BackupDir(), name)
-	return r.backups, nil
-}
-
-func (r *run) noteCleared() error {
-	if len(r.datasets) == 0 {
-		return nil
-	}
-	return os.WriteFile(filepath.Join(r.staging(), clearedNote), nil, 0o666)
-}
-
-func (r *run) wasCleared() bool { return r.look(filepath.Join(r.staging(), clearedNote)) != nil }
-
-// backUp moves a file, a link or a directory to the backup.
-func (r *run) backUp(path string, outcome Outcome) error {
-	to, err := r.backupPath(path)
-	if err == nil {
-		err = moveTree(path, to)
-	}
-	if hasVanished(path, err) {
-		return nil
-	}
+	routine := r.routineBackup(a)
+	to, err := r.backupPath(a.Path, suffixes)
 	if err != nil {
-		return fmt.Errorf("keep the previous %s: %w", path, err)
+		return fmt.Errorf("keep the previous version: %w", err)
 	}
-	r.tell(outcome, to)
+
+	for _, suffix := range suffixes {
+		if err := moveTree(place+suffix, to+suffix); err != nil {
+			return fmt.Errorf("keep the previous version: %w", err)
+		}
+		if a.Outcome != Superseded {
+			r.tell(a.Outcome, to+suffix)
+		}
+	}
+	r.report.Gone = append(r.report.Gone, a.Extra...)
+	if a.Outcome == Superseded {
+		r.report.Routine[a.Path] = Backup{to, routine}
+	}
 	return nil
 }
 
-func (r *run) copyToBackup(path string) error {
-	to, err := r.backupPath(path)
-	if err == nil {
-		err = copyFile(path, to, renameIfFree)
+// backupRoot returns the directory that BackupDir has for a delivery of the job, counted from 1.
+func (r *run) backupRoot(repeat int) string {
+	if repeat == 1 {
+		return r.BackupDir()
 	}
-	if hasVanished(path, err) {
-		return nil
-	}
-	return err
+	return filepath.Join(r.BackupDir(), "repeat-"+strconv.Itoa(repeat))
 }
 
-// backupPath returns a free path in the backup, and creates its directories.
-func (r *run) backupPath(path string) (string, error) {
-	below, err := filepath.Rel(r.backupBase(), path)
+// backupPath returns a free path for a unit, and creates its directories. It uses the job's latest directory, so that
+// an interrupted backup is continued. If that has another version of the unit, the next directory begins.
+func (r *run) backupPath(p string, suffixes []string) (string, error) {
+	below, err := filepath.Rel(r.backupBase(), r.local(p))
 	if err != nil {
 		return "", err
 	}
-	to, err := r.backupRoot()
-	if err != nil {
-		return "", err
+	names := strings.Split(below, string(filepath.Separator))
+	mirrored := slices.Clone(names)
+	for i := 0; names[i] == ".."; i++ {
+		mirrored[i] = script.OutsideDir
 	}
+	if suffixes[0] == "" { // a database must not get the journals of another version
+		suffixes = withJournals("")
+	}
+
+	r.repeat = max(r.repeat, 1)
+	isTaken := func(suffix string) bool {
+		return !isGone(filepath.Join(r.backupRoot(r.repeat), filepath.Join(mirrored...)) + suffix)
+	}
+	for isDir(r.backupRoot(r.repeat+1)) || isDir(r.backupRoot(r.repeat)) && slices.ContainsFunc(suffixes, isTaken) {
+		r.repeat++
+	}
+
+	to, original := r.backupRoot(r.repeat), r.backupBase()
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return "", err
 	}
-	if ignore := filepath.Join(r.BackupDir(), "..", ".gitignore"); r.look(ignore) == nil {
-		_ = os.WriteFile(ignore, []byte("*\n"), 0o666) // without it, git only lists more files
-	}
-
-	original := r.backupBase()
-	for name := range strings.SplitSeq(filepath.Dir(below), string(filepath.Separator)) {
-		original = filepath.Join(original, name)
-		if name == ".." {
-			name = script.OutsideDir
-		}
-		if to, err = mirrorDir(original, filepath.Join(to, name)); err != nil {
+	IgnoreBackups(r.backupBase())
+	for i, name := range names[:len(names)-1] {
+		to, original = filepath.Join(to, mirrored[i]), filepath.Join(original, name)
+		if err := mirrorDir(original, to); err != nil {
 			return "", err
 		}
 	}
+	return filepath.Join(to, path.Base(p)), nil
+}
 
-	for n := 1; ; n++ {
-		if free := numbered(filepath.Join(to, filepath.Base(path)), "", n); r.look(free) == nil {
-			return free, nil
-		}
+// IgnoreBackups makes git ignore the ReplacedDir of a directory, if there is one.
+func IgnoreBackups(dir string) {
+	if ignore := filepath.Join(dir, ReplacedDir, ".gitignore"); isGone(ignore) {
+		_ = os.WriteFile(ignore, []byte("*\n"), 0o666) // without it, git only lists more files
 	}
 }
 
-// mirrorDir returns a directory of the backup that is as private as the original one.
-func mirrorDir(original, wanted string) (string, error) {
+// mirrorDir creates a directory of the backup that is as private as the original one.
+func mirrorDir(original, mirror string) error {
 	info, err := os.Stat(original)
-	if err != nil {
-		return "", err
+	if err != nil || isRealDir(mirror) {
+		return err
 	}
-	for n := 1; ; n++ {
-		dir := numbered(wanted, "", n)
-		err := os.Mkdir(dir, info.Mode().Perm()|0o700)
-		if !errors.Is(err, fs.ErrExist) {
-			return dir, err
-		}
-		if there, err := os.Lstat(dir); err != nil || there.IsDir() {
-			return dir, err
+	return os.Mkdir(mirror, info.Mode().Perm()|0o700)
+}
+
+// Backup is a routine backup: an earlier job wrote what differs from the new version, and a completed job has received
+// and replaced it. The client stores it as JSON.
+type Backup struct {
+	Path   string `json:"path"`   // absolute
+	Digest string `json:"digest"` // of the names and the contents of its files
+}
+
+// routineBackup returns Backup.Digest for a unit that is Superseded.
+func (r *run) routineBackup(a Action) string {
+	if a.Outcome != Superseded {
+		return ""
+	}
+	sums := map[string]string{}
+	for _, p := range slices.Concat(a.Changed, a.Extra) {
+		sums[p[len(a.Path):]] = r.given(p).SHA256
+	}
+	for _, p := range a.Same {
+		if f := r.files[p]; f != nil {
+			sums[p[len(a.Path):]] = f.SHA256
 		}
 	}
+	return digest(sums)
+}
+
+// digest takes the SHA-256 of files by what follows the path of their unit. It leaves out directories.
+func digest(sums map[string]string) string {
+	sum := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(sums)) {
+		if sums[name] != "" && !isIncidental(name) {
+			fmt.Fprintf(sum, "%q %s\n", name, sums[name])
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil))
+}
+
+// RemoveIfUnchanged removes a backup, unless somebody has changed, added or removed one of its files.
+func (b Backup) RemoveIfUnchanged(ctx context.Context) error {
+	top, _, isBackup := strings.Cut(b.Path, string(filepath.Separator)+ReplacedDir+string(filepath.Separator))
+	sums := map[string]string{}
+	for _, root := range withJournals(b.Path) {
+		_ = filepath.WalkDir(root, func(local string, e fs.DirEntry, err error) error { // an error changes the digest
+			name := filepath.ToSlash(local[len(b.Path):])
+			switch {
+			case errors.Is(err, fs.ErrNotExist), err == nil && e.IsDir():
+			case err == nil && e.Type().IsRegular():
+				sums[name] = cmp.Or(Hash(ctx, local), "unreadable")
+			default:
+				sums[name] = "no file"
+			}
+			return nil
+		})
+	}
+	if !isBackup || digest(sums) != b.Digest {
+		return nil
+	}
+
+	for _, root := range withJournals(b.Path) {
+		if err := os.RemoveAll(root); err != nil {
+			return err
+		}
+	}
+	dir := filepath.Dir(b.Path)
+	for dir != filepath.Join(top, ReplacedDir) && os.Remove(dir) == nil { // only an empty directory goes
+		dir = filepath.Dir(dir)
+	}
+	return nil
 }

@@ -16,7 +16,7 @@ import (
 	"consort/shared/filelist"
 )
 
-// TestDelivery has the cases that the histories of package ownscript lack. Files are written as PATH=CONTENT.
+// TestDelivery has the cases that the histories of package receive lack. Each delivery is repeated.
 func TestDelivery(t *testing.T) {
 	otherDisk, err := os.MkdirTemp("/dev/shm", "consort-test-")
 	if err != nil {
@@ -25,7 +25,7 @@ func TestDelivery(t *testing.T) {
 	defer os.RemoveAll(otherDisk)
 
 	for _, c := range []struct{ name, before, received, outputs, want string }{
-		{"received", "printf 1 >a", "a=1", "a=2", "a=2"},
+		{"received", "printf 1 >a", "a=1", "a=2", "R/j/a=1 a=2"},
 		{"identical", "printf 1 >a", "", "a=1", "a=1"},
 		{"earlier backup", "printf 1 >a; mkdir -p $R/j; printf 0 >$R/j/a", "", "a=2", "R/j/a=0 R/j/repeat-2/a=1 a=2"},
 		{
@@ -37,7 +37,8 @@ func TestDelivery(t *testing.T) {
 		{"pipe", "mkfifo a", "", "a=", "a.j="},
 		{"file for directory", "mkdir a; printf 1 >a/b", "", "a=2", "a.j=2 a/b=1"},
 		{"directory for file", "printf 1 >a", "a=1", "a/b=2 a/c/d=3", "a.j/b=2 a.j/c/d=3 a=1"},
-		{"one name twice", "", "", "a=1 a=2", "R/j/a=1 a=2"},
+		{"one name twice", "", "", "a=1 a=2", "a.j=1 a=2"},
+		{"file and directory", "", "", "a=1 a/b=2", "a.j=1 a/b=2"},
 		{
 			"whole backup of a store", "mkdir z; printf m >z/.zarray; printf 7 >z/0", "", "z/.zarray=m z/3=7",
 			"R/j/z/.zarray=m R/j/z/0=7 z/.zarray=m z/3=7",
@@ -47,42 +48,57 @@ func TestDelivery(t *testing.T) {
 			"t/table.dat=2 t/table.info=1", "R/j/t/S/f=1 R/j/t/table.dat=1 R/j/t/table.info=1 t/table.dat=2 t/table.info=1",
 		},
 		{"no table", "mkdir t; printf 1 | tee t/table.dat >t/a", "", "t/table.dat=1", "t/a=1 t/table.dat=1"},
-		{"no store before", "mkdir src; printf 1 >src/a", "", "src/.zgroup=m", "src/.zgroup=m src/a=1"},
+		{"no store before", "mkdir src; printf 1 >src/a", "", "src/.zgroup=m", "src.j/.zgroup=m src/a=1"},
+		{"store in an empty directory", "mkdir z", "", "z/.zgroup=m z/s/0=1", "z/.zgroup=m z/s/0=1"},
+		{"read-only store", "mkdir z; printf m >z/.zgroup; chmod a-w z", "", "z/.zgroup=n", "z.j/.zgroup=n z/.zgroup=m"},
+		{"linked database", "printf 1 >b; ln -s b c.db", "c.db=1", "c.db=1 c.db-wal=2", "b=1 c.db=1 c.j.db-wal=2 c.j.db=1"},
+		{"lock of a reader", "mkdir t; printf 1 >t/table.lock", "", "t/table.lock=2", "t/table.lock=1"},
+		{
+			"begun by the fourth release",
+			`mkdir -p z $R/j/z .consort-j.part; printf m | tee z/.zarray >$R/j/z/.zarray; printf old | tee $R/j/z/0 >z/1
+			printf new | tee z/0 .consort-j.part/2 >.consort-j.part/.consort-1.part; printf . >.consort-j.part/backup
+			touch .consort-j.part/cleared`, "", "z/.zarray=m z/0=new z/1=new",
+			"R/j/repeat-2/z/.zarray=m R/j/repeat-2/z/0=new R/j/repeat-2/z/1=old R/j/z/.zarray=m R/j/z/0=old " +
+				"z/.zarray=m z/0=new z/1=new",
+		},
+		{
+			"other files in the staging directory",
+			"mkdir -p .consort-j.part/up-0/z/0; cd .consort-j.part/up-0/z; touch 7 .consort-1.part 0/a", "",
+			"z/.zarray=m z/0=1", "z/.zarray=m z/0=1",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := WithoutLinks(t.TempDir())
 			if out, err := exec.Command("sh", "-ec", `cd "$0"; R=`+ReplacedDir+"; "+c.before, dir).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			d := newDelivery(dir, c.received, c.outputs)
-			if _, err := d.Run(t.Context()); err != nil {
-				t.Fatal(err)
+			for _, turn := range []string{"first", "second"} {
+				_, err := newDelivery(dir, c.received, c.outputs).Run(t.Context())
+				if got := strings.Join(filesIn(dir, "."), " "); err != nil || got != c.want {
+					t.Fatalf("the %s delivery leaves %s and the error %v, want %s", turn, got, err, c.want)
+				}
 			}
-			if got := strings.Join(filesIn(dir, "."), " "); got != c.want {
-				t.Errorf("got %s, want %s", got, c.want)
-			}
+			_ = os.Chmod(dir+"/z", 0o700) // so that an ordinary account can remove it
 		})
 	}
 }
 
+// newDelivery is for a job that has completed. Files are written as PATH=CONTENT.
 func newDelivery(dir, received, outputs string) *Delivery {
-	d := &Delivery{Job: "j", Dir: dir, RanToEnd: true, Received: map[string]string{}}
+	given := map[string]Given{}
 	for text := range strings.FieldsSeq(received) {
 		p, content, _ := strings.Cut(text, "=")
-		d.Received[filepath.Join(dir, p)] = filelist.Hash([]byte(content))
+		given[p] = Given{SHA256: filelist.Hash([]byte(content))}
 	}
+	d := &Delivery{Job: "j", Dir: dir, Received: func(p string) Given { return given[p] }}
 
-	contents := map[*File][]byte{}
 	for text := range strings.FieldsSeq(outputs) {
 		p, content, _ := strings.Cut(text, "=")
-		f := &File{Path: filepath.Join(dir, p), Size: int64(len(content))}
-		f.SHA256 = func() string { return filelist.Hash(contents[f]) }
-		contents[f] = []byte(content)
-		d.Files = append(d.Files, f)
+		d.Files = append(d.Files, &File{Path: p, SHA256: filelist.Hash([]byte(content)), Size: int64(len(content)), Source: content})
 	}
-	d.Fetch = func(_ string, files []*File) error {
+	d.Fetch = func(staging string, files []*File) error {
 		for _, f := range files {
-			if err := os.WriteFile(f.Staged, contents[f], 0o644); err != nil {
+			if err := os.WriteFile(filepath.Join(staging, f.Staged), []byte(f.Source.(string)), 0o644); err != nil {
 				return err
 			}
 		}
@@ -115,16 +131,16 @@ func TestOrderWithWrongClocks(t *testing.T) {
 		for _, seconds := range []time.Duration{30, 10, 20} {
 			files = append(files, &File{Modified: started.Add(seconds*time.Second + skew)})
 		}
-		sorted, times := inOrder(files, started, now)
-		isRising := times[0].Before(times[1]) && times[1].Before(times[2])
-		if sorted[2] != files[0] || !isRising || times[0].Before(started) || times[2].After(now) {
+		times := timesOf(files, started, now)
+		first, second, last := times[files[1]], times[files[2]], times[files[0]]
+		if !first.Before(second) || !second.Before(last) || first.Before(started) || last.After(now) {
 			t.Errorf("with a clock that is off by %v: got %v, want rising times from %v to %v", skew, times, started, now)
 		}
 	}
 }
 
-// TestDisturbed lets something else change a store at each comparison of a file. The delivery must fail or leave exactly
-// its own store, and a repetition must succeed.
+// TestDisturbed lets something else change a store at each comparison of a file. The delivery must leave exactly its own
+// store.
 func TestDisturbed(t *testing.T) {
 	const store = "mkdir -p sub/z/s; printf g >sub/z/.zgroup; printf 0 | tee sub/z/s/.zarray sub/z/s/0 >sub/z/s/1"
 	const outputs = "z/.zgroup=g z/s/.zarray=i z/s/0=a z/s/1=b"
@@ -142,10 +158,9 @@ func TestDisturbed(t *testing.T) {
 		before  string
 		disturb func(top string) error
 	}{
-		"removed":      {store, remove},
-		"other array":  {store, deliver("sub/z/.zgroup=g sub/z/t/.zarray=o sub/z/t/0=x")},
-		"same names":   {store, deliver("sub/z/.zgroup=g sub/z/s/.zarray=i sub/z/s/0=x sub/z/s/1=y")},
-		"no store yet": {"mkdir -p sub/z/s; printf 0 | tee sub/z/s/0 >sub/z/s/1", deliver("sub/z/.zgroup=g sub/z/t/0=x")},
+		"removed":     {store, remove},
+		"other array": {store, deliver("sub/z/.zgroup=g sub/z/t/.zarray=o sub/z/t/0=x")},
+		"same names":  {store, deliver("sub/z/.zgroup=g sub/z/s/.zarray=i sub/z/s/0=x sub/z/s/1=y")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for moment, isDisturbed := 1, true; isDisturbed; moment++ {
@@ -167,9 +182,6 @@ func TestDisturbed(t *testing.T) {
 				}
 				_, err := inner.Run(t.Context())
 				isDisturbed = calls >= moment
-				if errors.Is(err, ErrDisturbed) {
-					_, err = inner.Run(t.Context())
-				}
 
 				if got := strings.Join(filesIn(inner.Dir, "z"), " "); err != nil || got != outputs {
 					t.Errorf("disturbed at comparison %d: got %s and the error %v, want %s", moment, got, err, outputs)
@@ -182,7 +194,7 @@ func TestDisturbed(t *testing.T) {
 // TestTurns starts a delivery into the parent directory while the first one changes its store.
 func TestTurns(t *testing.T) {
 	top := WithoutLinks(t.TempDir())
-	inner := newDelivery(filepath.Join(top, "sub"), "", "z/0=a z/1=a z/zarr.json=m")
+	inner := newDelivery(filepath.Join(top, "sub"), "", "z/0=a z/1=a z/zarr.json=m last=1")
 	outer := newDelivery(top, "", "sub/z/0=b sub/z/zarr.json=m")
 	outer.Job = "outer"
 	inner.Turns = t.TempDir()
@@ -252,12 +264,11 @@ func (c afterFile) Err() error {
 
 // TestJournalWithoutDatabase has the results of an older agent, for a job that has not closed its database.
 func TestJournalWithoutDatabase(t *testing.T) {
-	const received = "SQLite format 3, old"
+	const received = "old"
 	for _, c := range []struct{ name, database, journal, want string }{
 		{"unchanged", received, "", "c.db-shm c.db-wal"},
-		{"edited", "SQLite format 3, edited", "", "c.j.db-shm c.j.db-wal"},
-		{"edited and still open", received, "mine", "c.j.db-shm c.j.db-wal"},
-		{"no database", "text", "", "c.db-shm c.db-wal"},
+		{"edited", "edited", "", "c.j.db"},
+		{"edited and still open", received, "mine", "c.j.db"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := WithoutLinks(t.TempDir())
@@ -265,11 +276,10 @@ func TestJournalWithoutDatabase(t *testing.T) {
 			if out, err := exec.Command("sh", "-ec", before, dir, c.database, c.journal).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			d := newDelivery(dir, "", "c.db-shm=job c.db-wal=job")
-			d.Received[filepath.Join(dir, "c.db")] = filelist.Hash([]byte(received))
+			d := newDelivery(dir, "c.db="+received, "c.db-shm=job c.db-wal=job")
 
 			report, err := d.Run(t.Context())
-			got := strings.ReplaceAll(strings.Join(slices.Concat(report[Written], report[BesideEdited]), " "), dir+"/", "")
+			got := strings.ReplaceAll(strings.Join(slices.Concat(report.Paths[Written], report.Paths[BesideEdited]), " "), dir+"/", "")
 			if err != nil || got != c.want {
 				t.Errorf("the journals were saved as %s, with the error %v; want %s", got, err, c.want)
 			}
@@ -281,10 +291,9 @@ func TestJournalWithoutDatabase(t *testing.T) {
 func TestJournalInBackupHasItsDatabase(t *testing.T) {
 	for _, c := range []struct {
 		name, received, outputs string
-		ranToEnd                bool
 	}{
-		{"new journal here", "c=old", "a=1 c=job", true},
-		{"failed job", "c=old c-wal=mine", "a=1 c=old c-wal=job", false},
+		{"new journal here", "c=old", "a=1 c=job"},
+		{"identical database", "c=old c-wal=mine", "a=1 c=old c-wal=job"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := WithoutLinks(t.TempDir())
@@ -292,8 +301,6 @@ func TestJournalInBackupHasItsDatabase(t *testing.T) {
 				t.Fatal(err)
 			}
 			d := newDelivery(dir, c.received, c.outputs)
-			d.RanToEnd = c.ranToEnd
-			d.HasWholeDatasets = true
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			if _, err := d.Run(afterFile{ctx, filepath.Join(dir, "a"), cancel}); !errors.Is(err, context.Canceled) {
@@ -309,63 +316,7 @@ func TestJournalInBackupHasItsDatabase(t *testing.T) {
 	}
 }
 
-func TestBackupOfInterruptedDelivery(t *testing.T) {
-	dir := WithoutLinks(t.TempDir())
-	if _, err := newDelivery(dir, "", "z/.zarray=m z/1=old").Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-
-	d := newDelivery(dir, "", "z/.zarray=m z/0=new z/1=new")
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	if _, err := d.Run(afterFile{ctx, filepath.Join(dir, "z/0"), cancel}); !errors.Is(err, context.Canceled) {
-		t.Fatalf("got %v, want an interrupted delivery", err)
-	}
-
-	_, err := d.Run(t.Context())
-	const want = "R/j/z/.zarray=m R/j/z/1=old"
-	if got := strings.Join(filesIn(dir, ReplacedDir), " "); err != nil || got != want {
-		t.Errorf("the backup has %s, and the error is %v; want %s", got, err, want)
-	}
-}
-
-func TestSkippedStoreMayChange(t *testing.T) {
-	dir := WithoutLinks(t.TempDir())
-	if _, err := newDelivery(dir, "", "z/.zarray=m z/0=edited").Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-
-	d := newDelivery(dir, "", "z/.zarray=m z/0=a plot=1 log=1")
-	d.Row = deliveredRow{}
-	write := func() { _ = os.WriteFile(filepath.Join(dir, "z/0"), []byte("edited again"), 0o644) }
-	if _, err := d.Run(afterFile{t.Context(), filepath.Join(dir, "plot"), write}); err != nil {
-		t.Errorf("with a writer of a store that gets no files: got %v, want no error", err)
-	}
-}
-
-func TestHarmlessChangesInDataset(t *testing.T) {
-	dir := WithoutLinks(t.TempDir())
-	const before = `cd "$0"; mkdir t; printf 1 >t/table.f0; ln -s t/table.f0 best`
-	if out, err := exec.Command("sh", "-ec", before, dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	d := newDelivery(dir, "", "t/table.dat=1 t/table.info=1 t/table.f0=1 best=1 seen=1 last=1")
-	for i, f := range d.Files {
-		f.Modified = time.Now().Add(time.Duration(i-60) * time.Second)
-	}
-
-	read := func() { _ = os.WriteFile(filepath.Join(dir, "t", TableLock), []byte("reader"), 0o644) }
-	if _, err := d.Run(afterFile{t.Context(), filepath.Join(dir, "seen"), read}); err != nil {
-		t.Errorf("with a reader of the table and a link into it: got %v, want no error", err)
-	}
-}
-
-type deliveredRow struct{}
-
-func (deliveredRow) Begin() (bool, error) { return true, nil }
-func (deliveredRow) Finish() error        { return nil }
-
-func TestSupplementMixesNothing(t *testing.T) {
+func TestRepeatMixesNothing(t *testing.T) {
 	const store = "z/.zarray=m z/0=a z/1=a"
 	for _, c := range []struct{ name, before, meanwhile, outputs, want, warned string }{
 		{"missing chunk", "printf a >z/0", "", store, store, ""},
@@ -375,7 +326,7 @@ func TestSupplementMixesNothing(t *testing.T) {
 		{"changed during the download", "printf a >z/0", "printf bb >z/0", store, "z/.zarray=m z/0=bb", "z"},
 		{"lock of a reader", "printf b >z/table.lock", "", store + " z/table.lock=a", store + " z/table.lock=b", ""},
 		{"changed database", "rm -r z; printf b >c.db", "", "c.db=a c.db-wal=a", "c.db=b", "c.db"},
-		{"other journal", "rm -r z; printf b >c.db-wal", "", "c.db=a", "c.db-wal=b", "c.db-wal"},
+		{"other journal", "rm -r z; printf b >c.db-wal", "", "c.db=a", "c.db-wal=b", "c.db"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := WithoutLinks(t.TempDir())
@@ -386,7 +337,9 @@ func TestSupplementMixesNothing(t *testing.T) {
 			}
 			shell("mkdir z; printf m >z/.zarray; " + c.before)
 			d := newDelivery(dir, "", c.outputs)
-			d.Row = deliveredRow{}
+			for _, f := range d.Files {
+				f.IsRepeat = true
+			}
 			fetch := d.Fetch
 			d.Fetch = func(staging string, files []*File) error {
 				shell(c.meanwhile)
@@ -397,7 +350,7 @@ func TestSupplementMixesNothing(t *testing.T) {
 			if got := strings.Join(filesIn(dir, "."), " "); err != nil || got != c.want {
 				t.Errorf("got %s and the error %v, want %s", got, err, c.want)
 			}
-			if got := strings.TrimPrefix(strings.Join(report[KeptChanged], " "), dir+"/"); got != c.warned {
+			if got := strings.TrimPrefix(strings.Join(report.Paths[KeptChanged], " "), dir+"/"); got != c.warned {
 				t.Errorf("got a warning about %q, want one about %q", got, c.warned)
 			}
 		})

@@ -12,9 +12,6 @@ import (
 	"consort/shared/definition"
 )
 
-// rename gives a complete file its name, on one file system.
-type rename func(from, to string) error
-
 // renameIfFree fails with errOvertaken instead of replacing a file.
 func renameIfFree(from, to string) error {
 	if os.Link(from, to) == nil {
@@ -31,16 +28,16 @@ func renameIfFree(from, to string) error {
 }
 
 // moveFile makes a staged file appear in one step, also on another file system.
-func moveFile(from, to string, finish rename) error {
-	err := finish(from, to)
+func moveFile(from, to string) error {
+	err := renameIfFree(from, to)
 	if err == nil || errors.Is(err, errOvertaken) {
 		return err
 	}
-	return copyFile(from, to, finish)
+	return copyFile(from, to)
 }
 
 // copyFile keeps the mode and the modification time. The copy is on disk before it gets its name.
-func copyFile(from, to string, finish rename) error {
+func copyFile(from, to string) error {
 	source, err := os.Open(from)
 	if err != nil {
 		return err
@@ -63,7 +60,7 @@ func copyFile(from, to string, finish rename) error {
 	}
 
 	_ = os.Chtimes(copied.Name(), time.Now(), info.ModTime()) // nor do all allow this
-	return finish(copied.Name(), to)
+	return renameIfFree(copied.Name(), to)
 }
 
 // moveTree moves a file, a link or a directory to a free path. Between file systems, it removes each original only
@@ -79,12 +76,8 @@ func moveTree(from, to string) error {
 	case err != nil:
 	case info.IsDir():
 		err = moveEntries(from, to, info.Mode().Perm())
-	case info.Mode().IsRegular():
-		err = copyFile(from, to, renameIfFree)
-	case info.Mode().Type() == fs.ModeSymlink:
-		err = copyLink(from, to)
 	default:
-		err = renameErr
+		err = copyEntry(from, to)
 	}
 	if err != nil {
 		return err
@@ -115,42 +108,49 @@ func moveEntries(from, to string, mode fs.FileMode) error {
 	return nil
 }
 
-func copyLink(from, to string) error {
-	target, err := os.Readlink(from)
+// copyEntry copies a file or a symbolic link to a free path.
+func copyEntry(from, to string) error {
+	if target, err := os.Readlink(from); err == nil {
+		return os.Symlink(target, to)
+	}
+	if info, err := os.Lstat(from); err == nil && !info.Mode().IsRegular() {
+		return os.Link(from, to) // reading a pipe would never end
+	}
+	return copyFile(from, to)
+}
+
+// moveDir makes a staged directory appear in one step, also on another file system.
+func moveDir(from, to string) error {
+	if os.Rename(from, to) == nil {
+		return nil
+	}
+	if !isGone(to) {
+		return errOvertaken
+	}
+
+	near, err := os.MkdirTemp(filepath.Dir(to), definition.ReservedDir+"-")
 	if err != nil {
 		return err
 	}
-	return os.Symlink(target, to)
-}
-
-// setMode gives a staged file the mode of the file that has its name. A new program becomes executable. Errors are
-// ignored, because not all file systems have modes.
-func setMode(staged string, old *existing) {
-	if old != nil && !old.isProtected() {
-		_ = os.Chmod(staged, old.info.Mode().Perm())
-		return
-	}
-
-	f, err := os.Open(staged)
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	start, _ := io.ReadAll(io.LimitReader(f, 4))
-	if info, err := f.Stat(); err == nil && definition.IsProgram(start) {
-		_ = f.Chmod(info.Mode() | info.Mode()&0o444>>2)
-	}
-}
-
-func syncFile(path string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
+	defer os.RemoveAll(near)
+	copied := filepath.Join(near, "new")
+	if err := moveTree(from, copied); err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return os.Rename(copied, to)
 }
 
 func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
+}
+
+func isRealDir(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.IsDir()
+}
+
+func isGone(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }

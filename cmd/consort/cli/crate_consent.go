@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/leaks"
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
 )
 
@@ -108,7 +108,7 @@ func (a *App) sayLeaks(all []reproduce.Leak, most int) {
 
 	var lines []string
 	for _, home := range slices.Sorted(maps.Keys(homes)) {
-		lines = append(lines, home+" in "+ownscript.Some(slices.Compact(homes[home])))
+		lines = append(lines, home+" in "+project.Some(slices.Compact(homes[home])))
 	}
 	a.sayList("Warning: the crate reveals the paths of home directories", lines, most)
 	a.sayList("Warning: the search for secrets is incomplete", others, most)

@@ -139,9 +139,6 @@ func adviceFor(err error, s system) []string {
 		}
 	}
 
-	if errors.Is(err, userapi.ErrExists) {
-		lines = append(lines, "Choose another directory with -d, or overwrite the file with --replace.")
-	}
 	if errors.Is(err, userapi.ErrHash) {
 		lines = append(lines, "The download was deleted. Try again. If it fails again, inform the operator: "+
 			"the file on the server may be damaged.")

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/delivery"
@@ -44,7 +45,7 @@ Local files that would be overwritten are moved to .consort-replaced.`,
 			if err := createIgnoredFolder(to, ownscript.HomeMarker); err != nil {
 				return err
 			}
-			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, Received: map[string]string{}})
+			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, IsInProject: true})
 		}))
 	cmd.Flags().StringVarP(&dir, "dir", "d", "", "`directory` to write to (default: home-JOB)")
 	must(cmd.MarkFlagDirname("dir"))
@@ -94,8 +95,8 @@ func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.Home
 	}
 	report, err := d.Run(ctx)
 	for outcome := delivery.Written; outcome <= delivery.Leftover; outcome++ {
-		if paths := report[outcome]; len(paths) > 0 {
-			a.notify("%s: %s", topicOf(outcome).text, ownscript.Some(paths))
+		if paths := report.Paths[outcome]; len(paths) > 0 {
+			a.notify("%s: %s", topicOf(outcome).text, project.Some(paths))
 		}
 	}
 	if err == nil && a.output == jsonFormat {
@@ -106,11 +107,16 @@ func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.Home
 
 // addArchive makes the files of a tar file those of a delivery.
 func addArchive(d *delivery.Delivery, archive *os.File, names *localNames) error {
-	offsets := map[*delivery.File]int64{}
-	d.Fetch = func(_ string, files []*delivery.File) error {
+	content := func(f *delivery.File) io.Reader { return io.NewSectionReader(archive, f.Source.(int64), f.Size) }
+	d.Hash = func(f *delivery.File) string {
+		sum := sha256.New()
+		_, _ = io.Copy(sum, content(f)) // Fetch meets the same error
+		return hex.EncodeToString(sum.Sum(nil))
+	}
+	d.Fetch = func(staging string, files []*delivery.File) error {
 		for _, f := range files {
-			err := atomicfile.WriteWith(f.Staged, 0o600, func(w io.Writer) error {
-				_, err := io.Copy(w, io.NewSectionReader(archive, offsets[f], f.Size))
+			err := atomicfile.WriteWith(filepath.Join(staging, f.Staged), 0o600, func(w io.Writer) error {
+				_, err := io.Copy(w, content(f))
 				return err
 			})
 			if err != nil {
@@ -133,13 +139,7 @@ func addArchive(d *delivery.Delivery, archive *os.File, names *localNames) error
 			return err
 		}
 
-		f := &delivery.File{Path: filepath.Join(d.Dir, names.file("", header.Name)), Size: header.Size, Modified: header.ModTime}
-		f.SHA256 = func() string {
-			sum := sha256.New()
-			_, _ = io.Copy(sum, io.NewSectionReader(archive, offset, f.Size)) // Fetch meets the same error
-			return hex.EncodeToString(sum.Sum(nil))
-		}
-		d.Files = append(d.Files, f)
-		offsets[f] = offset
+		name := names.file("", header.Name)
+		d.Files = append(d.Files, &delivery.File{Path: name, Size: header.Size, Modified: header.ModTime, Source: offset})
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/userapi"
 )
 
@@ -172,7 +172,7 @@ func (a *App) noteUncertain(jobs []userapi.ProvAffected) {
 	if uncertain != nil {
 		a.notify("These jobs may be unaffected, because they may not have read the file, or they read an "+
 			"identical copy: %s",
-			ownscript.Some(uncertain))
+			project.Some(uncertain))
 	}
 }
 

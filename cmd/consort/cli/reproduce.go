@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -204,7 +205,7 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	r.say("%s is consistent: %s, %s, %s. This does not prove who created it.", name,
 		study.Count(len(crate.Steps), "step"), study.Count(report.Jobs, "job"), study.Count(report.Files, "file"))
 	r.say("The records of the jobs were checked, but not the crate's web page (%s) or the descriptions in the "+
-		"metadata, so do not rely on those texts.", ownscript.Some(report.Unverified))
+		"metadata, so do not rely on those texts.", project.Some(report.Unverified))
 	for _, key := range keys {
 		r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
 	}
@@ -218,7 +219,7 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 		r.say("Warning: %s.", text)
 	}
 	if report.Foreign != nil {
-		r.say("Warning: these files are not part of the crate, and are not checked: %s", ownscript.Some(report.Foreign))
+		r.say("Warning: these files are not part of the crate, and are not checked: %s", project.Some(report.Foreign))
 	}
 	if report.ByOld > 0 {
 		r.say("Warning: for %s, an older agent has signed only the values in the command, so the check cannot "+

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/study"
 )
@@ -228,7 +228,7 @@ func subjectsSummary(subjects []reproduce.SubjectVerdict) string {
 		if len(names[state]) > 1 {
 			verb = " are "
 		}
-		texts = append(texts, ownscript.Some(names[state])+verb+state)
+		texts = append(texts, project.Some(names[state])+verb+state)
 	}
 	return strings.Join(texts, "; ")
 }

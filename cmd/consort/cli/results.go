@@ -86,11 +86,11 @@ that is a folder keeps its name and structure. Any other result with several fil
 result's id. The path of each file is printed on standard output.
 
 Every file is checked against its SHA-256. After an interruption, run the same command again: it continues where it
-stopped. Existing files are only overwritten with --replace. Files keep their names; if a name has to be changed, a
-message says so.
+stopped. Existing files are only replaced with --replace, which moves them to .consort-replaced. Files keep their names;
+if a name has to be changed, a message says so.
 
 A folder result appears under its name only when it is complete, and is never merged with an existing directory. If a
-directory with that name has different content, --replace replaces it, and deletes the files that are not in the result.
+directory with that name has different content, --replace moves the whole directory to .consort-replaced.
 
 With filters, each job's results go into a subdirectory named after the job's id, and all arguments are result names.`,
 		`  consort job results get j01ke5nz -d out

@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
+	"consort/shared/delivery"
 	"consort/shared/userapi"
 )
 
@@ -31,13 +34,8 @@ type resultDownload struct {
 	output  *resultOutput
 	report  inTurn // for all that prints, or changes what jobs share
 
-	job   string
-	dir   string
-	root  *os.Root
-	names *localNames
-
-	step     *history.Step
-	received map[string]bool // the SHA-256 of the job's inputs
+	step  *history.Step
+	paths map[string]string // of the results, by their ids
 }
 
 // fetchedFile is an element of the JSON output of "results get".
@@ -70,280 +68,123 @@ func (a *App) downloadResults(
 	return output.files, cmp.Or(err, output.err)
 }
 
-func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wanted []userapi.Result, dir string) error {
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return fmt.Errorf("create the directory: %w", err)
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return fmt.Errorf("open the directory: %w", err)
-	}
-	defer root.Close()
-
-	f.job = job.ID
-	f.dir = dir
-	f.root = root
-	f.received = map[string]bool{}
-	for _, input := range job.Inputs {
-		f.received[input.SHA256] = true
-	}
-	f.names = newLocalNames(root, f.app.system, func(message string) { f.notify("%s", safeLine(message)) })
-	return f.fetchAll(ctx, wanted)
-}
-
 func (f *resultDownload) notify(format string, args ...any) {
-	f.report(func() { f.app.notify(format, args...) })
+	f.report(func() { f.app.notify("%s", safeLine(fmt.Sprintf(format, args...))) })
 }
 
-// plannedResult is a result with the local paths of its files.
-type plannedResult struct {
-	userapi.Result
-	path    string
-	files   []plannedFile  // in the order of the server
-	folders []*localFolder // the result itself, or those that are items of a collection
-}
-
-type plannedFile struct {
-	userapi.Download
-	folder *localFolder // nil: it is in none
-	done   *fetchedFile
-	result string // ID or ID/PATH
-}
-
-// filesPerStep is how many files of a collection are fetched before their paths are printed.
-const filesPerStep = 1000
-
-// fetchAll fetches results. It writes nothing if one of their folders is refused.
-func (f *resultDownload) fetchAll(ctx context.Context, wanted []userapi.Result) error {
-	var planned []*plannedResult
-	for _, r := range wanted {
-		p, err := f.plan(ctx, r)
-		if err != nil {
-			return err
-		}
-		if err := f.checkFolders(ctx, p); err != nil {
-			return err
-		}
-		planned = append(planned, p)
-	}
-
-	for _, p := range planned {
-		fetch := f.fetchSingle
-		if p.Collection {
-			fetch = f.fetchCollection
-		}
-		if err := fetch(ctx, p); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// plan chooses the paths of a result. A file or a folder has its own name; another collection has its id.
-func (f *resultDownload) plan(ctx context.Context, r userapi.Result) (*plannedResult, error) {
-	name := cmp.Or(r.FileName, r.ID)
-	if r.Collection && !r.Folder {
-		name = r.ID
-	}
-	p := &plannedResult{Result: r, path: f.names.add("", name)}
-	if !r.Collection {
-		return p, nil
-	}
-
-	folders := map[string]*localFolder{} // by their paths
-	for page, err := range f.client.MemberPages(ctx, f.job, r.ID) {
-		if err != nil {
-			return nil, err
-		}
-		for _, remote := range slices.Sorted(slices.Values(page.Folders)) { // a folder comes before its content
-			local := f.names.folder(p.path, strings.TrimPrefix(remote, page.Root))
-			if folder := enclosingFolder(folders, local); folder != nil {
-				folder.add(local, nil)
-				continue
-			}
-			folders[local] = newLocalFolder(f.root, f.app.system, local)
-			p.folders = append(p.folders, folders[local])
-		}
-		for _, m := range page.Members {
-			d := f.download(f.names.file(p.path, strings.TrimPrefix(m.Path, page.Root)), m.URL, m.SHA256, m.Size)
-			folder := enclosingFolder(folders, d.Name)
-			p.files = append(p.files, plannedFile{Download: d, folder: folder, result: r.ID + "/" + m.Path})
-			if folder != nil {
-				folder.add(d.Name, &d)
-				folder.end = len(p.files)
-			}
-		}
-	}
-	return p, nil
-}
-
-func enclosingFolder(folders map[string]*localFolder, local string) *localFolder {
-	for local != "." && folders[local] == nil {
-		local = path.Dir(local)
-	}
-	return folders[local]
-}
-
-// checkFolders compares the folders of a result with what has their names.
-func (f *resultDownload) checkFolders(ctx context.Context, p *plannedResult) error {
-	for _, folder := range p.folders {
-		shown := filepath.Join(f.dir, folder.path)
-		if err := folder.compare(ctx); err != nil {
-			return fmt.Errorf("look at %s: %w", shown, err)
-		}
-		if folder.old != nil && !folder.isWhole && !f.replace {
-			return &advice{
-				fmt.Errorf("%s already exists, and differs from the result %s: %s", shown, p.ID, folder.old),
-				"Choose another directory with -d. Or use --replace, which also deletes the files that are not in " +
-					"the result.",
-			}
-		}
-	}
-	return nil
-}
-
-func (f *resultDownload) fetchSingle(ctx context.Context, p *plannedResult) error {
-	file := plannedFile{Download: f.download(p.path, p.URL, p.SHA256, p.Size), result: p.ID}
-	fetched, err := f.client.Download(ctx, f.root, file.Download)
+// fetchResults saves results in dir. It writes nothing if one of their files or folders is refused.
+func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wanted []userapi.Result, dir string) error {
+	d, err := f.describe(ctx, job.ID, wanted, dir)
 	if err != nil {
 		return err
 	}
-	f.finish(p, &file, fetched)
-	f.reportFiles(file)
-	return nil
-}
-
-func (f *resultDownload) fetchCollection(ctx context.Context, p *plannedResult) error {
-	for _, folder := range p.folders {
-		if !folder.isWhole {
-			if err := folder.begin(); err != nil {
-				return err
-			}
-		}
-	}
-
-	for from, printed := 0, 0; from == 0 || from < len(p.files); from += filesPerStep {
-		to := min(from+filesPerStep, len(p.files))
-		err := f.fetchMembers(ctx, p, from, to)
-		if err == nil {
-			err = f.finishFolders(p, to)
-		}
-		if err != nil {
-			f.reportFiles(p.files[printed:to]...)
-			return err
-		}
-
-		before := printed
-		for printed < to && p.files[printed].isThere() {
-			printed++
-		}
-		f.reportFiles(p.files[before:printed]...)
-	}
-
-	if p.Folder {
-		f.notify("Result %s is the folder %s", p.ID, filepath.Join(f.dir, p.path))
-	}
-	return nil
-}
-
-// fetchMembers fetches the files with the indexes from to to-1, except those whose folder is there already.
-func (f *resultDownload) fetchMembers(ctx context.Context, p *plannedResult, from, to int) error {
-	for from < to {
-		var run []userapi.Download
-		for _, file := range p.files[from:to] {
-			if file.folder == nil {
-				run = append(run, file.Download)
-			} else if !file.folder.isWhole {
-				run = append(run, file.folder.inPart(file.Download))
-			} else {
-				break
-			}
-		}
-		if len(run) == 0 {
-			f.finish(p, &p.files[from], false)
-			from++
-			continue
-		}
-
-		err := f.client.DownloadMembers(ctx, f.root, userapi.MemberDownloads{
-			Job: f.job, Result: p.ID, Offset: from, Files: run,
-			Done: func(i int, fetched bool) { f.finish(p, &p.files[from+i], fetched) },
+	var fetched atomic.Int64
+	d.Fetch = func(staging string, files []*delivery.File) error {
+		return receive.Fetch(ctx, f.client, staging, files, func(n int64) {
+			fetched.Add(n)
+			f.meter.add(n)
 		})
+	}
+
+	report, err := d.Run(ctx)
+	for _, file := range d.Files {
+		fetched.Add(-file.Size)
+	}
+	f.meter.add(-fetched.Load()) // the files that were here already
+	f.reportDelivery(job, d, dir, report, err == nil)
+	if errors.As(err, new(*delivery.RefusedError)) {
+		return &advice{err, "Choose another directory with -d. Or use --replace, which moves your version to " +
+			delivery.ReplacedDir + "."}
+	}
+
+	for _, r := range wanted {
+		if r.Folder && err == nil {
+			f.notify("Result %s is the folder %s", r.ID, filepath.Join(dir, f.paths[r.ID]))
+		}
+	}
+	return err
+}
+
+// describe chooses the paths of results. A file or a folder has its own name; another collection has its id.
+func (f *resultDownload) describe(ctx context.Context, job string, wanted []userapi.Result, dir string) (*delivery.Delivery, error) {
+	if err := cmp.Or(checkIDAsName(job), os.MkdirAll(dir, 0o777)); err != nil {
+		return nil, fmt.Errorf("create the directory: %w", err)
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, fmt.Errorf("open the directory: %w", err)
+	}
+	defer root.Close()
+
+	d := &delivery.Delivery{Job: job, Dir: realPath(dir), Policy: delivery.Refuse, IsPlain: true}
+	d.Waiting = func() { f.app.notify(waitingForDownload, dir) }
+	if f.replace {
+		d.Policy = delivery.Overwrite
+	}
+
+	names := newLocalNames(root, f.app.system, func(message string) { f.notify("%s", message) })
+	f.paths = map[string]string{}
+	for _, r := range wanted {
+		name := cmp.Or(r.FileName, r.ID)
+		if r.Collection && !r.Folder {
+			name = r.ID
+		}
+		f.paths[r.ID] = names.add("", name)
+		if !r.Collection {
+			d.Files = append(d.Files, receive.ResultFile(job, r, f.paths[r.ID]))
+		} else if err := f.addCollection(ctx, d, r.ID, names); err != nil {
+			return nil, err
+		}
+	}
+	return d, nil
+}
+
+func (f *resultDownload) addCollection(ctx context.Context, d *delivery.Delivery, result string, names *localNames) error {
+	first := len(d.Files)
+	for page, err := range f.client.MemberPages(ctx, d.Job, result) {
 		if err != nil {
 			return err
 		}
-		from += len(run)
+		for _, remote := range slices.Sorted(slices.Values(page.Folders)) {
+			d.Whole = append(d.Whole, names.folder(f.paths[result], strings.TrimPrefix(remote, page.Root)))
+		}
+		for _, m := range page.Members {
+			local := names.file(f.paths[result], strings.TrimPrefix(m.Path, page.Root))
+			d.Files = append(d.Files, receive.MemberFile(d.Job, result, len(d.Files)-first, m, local))
+		}
 	}
 	return nil
 }
 
-// finishFolders finishes the folders that are whole when a number of files is fetched.
-func (f *resultDownload) finishFolders(p *plannedResult, fetched int) error {
-	for _, folder := range p.folders {
-		if folder.isWhole || folder.end > fetched {
-			continue
-		}
-		shown := filepath.Join(f.dir, folder.path)
-		if err := folder.finish(); err != nil {
-			return fmt.Errorf("write %s: %w", shown, err)
-		}
-		if folder.old == nil {
-			continue
-		}
-
-		message := "Replaced " + shown
-		if len(folder.old.extra) > 0 {
-			message += ", and removed from it " + somePaths(folder.old.extra)
-		}
-		f.notify("%s", safeLine(message))
+// reportDelivery records the files that are on the disk, and prints their paths or keeps them for the JSON output.
+func (f *resultDownload) reportDelivery(job *userapi.Job, d *delivery.Delivery, dir string, report delivery.Report, isWhole bool) {
+	if backups := report.Paths[delivery.BackedUp]; backups != nil {
+		f.notify("%s: %s", topicOf(delivery.BackedUp).text, project.Some(backups))
 	}
-	return nil
-}
-
-// download describes the download of a file, which moves the meter.
-func (f *resultDownload) download(name, url, sha256 string, size int64) userapi.Download {
-	before := int64(0)
-	return userapi.Download{Name: name, URL: url, SHA256: sha256, Size: size, Replace: f.replace, Progress: func(n int64) {
-		f.meter.add(n - before)
-		before = n
-	}}
-}
-
-// finish counts a file as complete. It may run several times in parallel.
-func (f *resultDownload) finish(p *plannedResult, file *plannedFile, fetched bool) {
-	file.Progress(file.Size)
-	file.done = &fetchedFile{
-		Result: p.ID, Path: filepath.Join(f.dir, file.Name), Size: file.Size, SHA256: file.SHA256, Fetched: fetched,
+	if report.Gone != nil {
+		f.notify("These files are not in the result, so only the previous version has them: %s", project.Some(report.Gone))
 	}
-}
 
-// isThere reports whether the file is on the disk under its own path.
-func (file *plannedFile) isThere() bool {
-	return file.done != nil && (file.folder == nil || file.folder.isWhole)
-}
-
-func (f *resultDownload) reportFiles(files ...plannedFile) {
 	f.report(func() {
-		if err := f.printPaths(files); err != nil {
-			f.output.err = err
+		raw, closeRaw := f.app.rawOutput()
+		out := bufio.NewWriter(raw)
+		note := f.noter(job, d.Dir)
+		for _, file := range d.Files {
+			outcome, isPlaced := report.Placed[file]
+			if !isPlaced && !isWhole {
+				continue
+			}
+			note(file)
+			shown := filepath.Join(dir, file.Path)
+			if f.app.output != jsonFormat {
+				fmt.Fprintln(out, shown)
+				continue
+			}
+			f.output.files = append(f.output.files, fetchedFile{
+				Result: file.Source.(receive.Source).Result, Path: shown, Size: file.Size, SHA256: file.SHA256,
+				Fetched: outcome == delivery.Written,
+			})
 		}
+		f.output.err = cmp.Or(f.output.err, errors.Join(out.Flush(), closeRaw()))
 	})
-}
-
-// printPaths records fetched files, and prints their paths or keeps them for the JSON output.
-func (f *resultDownload) printPaths(files []plannedFile) error {
-	raw, closeRaw := f.app.rawOutput()
-	out := bufio.NewWriter(raw)
-	for _, file := range files {
-		if !file.isThere() { // the caller returns the error
-			continue
-		}
-		f.note(file)
-		if f.app.output == jsonFormat {
-			f.output.files = append(f.output.files, *file.done)
-		} else {
-			fmt.Fprintln(out, file.done.Path)
-		}
-	}
-	return errors.Join(out.Flush(), closeRaw())
 }

@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
 	"consort/shared/ids"
 	"consort/shared/userapi"
@@ -78,10 +80,22 @@ func (d *downloads) save() {
 	d.record.Prune(d.dir)
 }
 
-// note adds a file that is on the disk to the step.
-func (f *resultDownload) note(file plannedFile) {
-	f.step.Add(realPath(file.done.Path), history.Output{
-		Content: history.Content{SHA256: file.SHA256, Size: file.Size}, Job: f.job, Result: file.result,
-		IsCopy: f.received[file.SHA256],
-	})
+// noter returns a function that adds a file of a job to the step, once the file is in dir.
+func (f *resultDownload) noter(job *userapi.Job, dir string) func(*delivery.File) {
+	isInput := map[string]bool{}
+	for _, input := range job.Inputs {
+		isInput[input.SHA256] = true
+	}
+	realDirs := map[string]string{} // a download has many files in few directories, and none of the files is a link
+
+	return func(file *delivery.File) {
+		parent, name := path.Split(file.Path)
+		if realDirs[parent] == "" {
+			realDirs[parent] = delivery.WithoutLinks(filepath.Join(dir, parent))
+		}
+		f.step.Add(filepath.Join(realDirs[parent], name), history.Output{
+			Content: history.Content{SHA256: file.SHA256, Size: file.Size}, Job: job.ID,
+			Result: file.Source.(receive.Source).Name(), IsCopy: isInput[file.SHA256],
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"consort/agent/attempt/trial"
+	"consort/shared/delivery"
 	"consort/shared/userapi"
 )
 
@@ -172,11 +174,11 @@ func TestFolderIsNotMerged(t *testing.T) {
 		change           func(folder string) error
 		refusal, removed string
 	}{
-		{func(f string) error { return write(f, "chunk") }, `also has "chunk"`, `removed from it "chunk"`},
+		{func(f string) error { return write(f, "chunk") }, `also has "chunk"`, "obs.ms/chunk"},
 		{func(f string) error { return write(f, "table.f2") }, `content differs in "table.f2"`, ""},
 		{func(f string) error { return os.Remove(f + "/table.f2") }, `is missing "table.f2"`, ""},
-		{func(f string) error { return os.Mkdir(f+"/NEW", 0o777) }, `also has "NEW/"`, `removed from it "NEW/"`},
-		{func(f string) error { return link("../mine", f+"/SUB") }, `also has "SUB"`, `removed from it "SUB"`},
+		{func(f string) error { return os.Mkdir(f+"/NEW", 0o777) }, `also has "NEW"`, "obs.ms/NEW"},
+		{func(f string) error { return link("../mine", f+"/SUB") }, `differs in "SUB"`, "previous versions"},
 		{func(f string) error { return link("mine", f) }, "is a file or a symbolic link", ""},
 	} {
 		for _, place := range []string{"obs.ms", "vis/out/obs.ms"} {
@@ -200,7 +202,9 @@ func TestFolderIsNotMerged(t *testing.T) {
 				t.Errorf("%s: got %+v, want a refusal with %q and no change:\n%s", place, o, c.refusal, diff)
 			}
 			o = s.run(append(get, "--replace")...)
-			if diff := cmp.Diff(whole, readTree(t, dir)); o.status != 0 || !strings.Contains(o.err, c.removed) || diff != "" {
+			now := readTree(t, dir)
+			maps.DeleteFunc(now, func(p, _ string) bool { return strings.HasPrefix(p, delivery.ReplacedDir) })
+			if diff := cmp.Diff(whole, now); o.status != 0 || !strings.Contains(o.err, c.removed) || diff != "" {
 				t.Errorf("%s %s, --replace: got %+v, want %q and the result:\n%s", place, c.refusal, o, c.removed, diff)
 			}
 		}
@@ -222,14 +226,6 @@ func TestInterruptedFolder(t *testing.T) {
 	if n := s.singleGets.Load(); n != 1 {
 		t.Errorf("the second run fetched %d files, want only the missing one", n)
 	}
-}
-
-func TestFolderOfSeveralSteps(t *testing.T) {
-	s := newFolderServer(t, "")
-	for n := range filesPerStep {
-		s.names = append(s.names, fmt.Sprint("more", n))
-	}
-	s.fetch(t.TempDir())
 }
 
 func TestFolderWithOneFile(t *testing.T) {

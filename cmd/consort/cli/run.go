@@ -72,7 +72,7 @@ requirements.txt or environment.yml. An argument consort:JOB/RESULT is replaced 
 sweep:NAME/RESULT by one path for each row.
 
 The command shows the job's log, and then downloads its new and changed files, even after a failure. A file that you have
-edited meanwhile is kept, and other files that would be lost are moved to .consort-replaced. Hidden files, code and files
+edited meanwhile is kept, and files that are replaced move to .consort-replaced. Hidden files, code and files
 outside the project are downloaded only with --fetch. Ctrl-C asks whether to abort the job.
 
 With --checkpoint, the script is interrupted (as by Ctrl-C) shortly before its time limit, or when it is preempted. It

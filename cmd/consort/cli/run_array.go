@@ -3,12 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
-	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/receive"
+	"consort/shared/delivery"
 	"consort/shared/lazyregexp"
 	"consort/shared/script"
 	"consort/shared/userapi"
@@ -25,61 +25,53 @@ func (a *App) arrayNames() memory {
 	return memory{filepath.Join(a.stateDir(), "array-names"), 400 * 24 * time.Hour}
 }
 
-var contested = warningTopic("several tasks have written different versions of these files, and all versions are " +
-	"kept (each task has its own copy of the project; tasks share files only with --chdir)")
+// conflicts has the warnings about tasks that disagree.
+var conflicts = map[delivery.Conflict]fileTopic{
+	delivery.Contested: warningTopic("several tasks have written different versions of these files, and all versions " +
+		"are kept (each task has its own copy of the project; tasks share files only with --chdir)"),
+	delivery.Layout: warningTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
+		"different versions of its metadata (create the store before you submit the array, or use --chdir)"),
+	delivery.Doubt: warningTopic("one task has changed these files, and you get its version, but the site or the " +
+		"server needs an upgrade to tell whether another task has written the old content again"),
+}
 
-var mixedLayouts = warningTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
-	"different versions of its metadata (create the store before you submit the array, or use --chdir)")
+var displacedVersions = fileTopic{text: "The versions of the other tasks were saved as", isWarning: true}
 
 var incompleteStore = warningTopic("a Zarr store is incomplete, because the array received these files but no task " +
 	"returned them (copy them from your project, or run all tasks with --again)")
 
-// fetchTasks is fetchRows for these sweeps. Their rows deliver into one directory, so one follows the other.
-func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, _ error) {
-	f.array = &ownscript.ArrayRows{Rows: rows}
-	f.array.Folder = func(version string) (script.Folder, error) { return f.storedFolder(ctx, version) }
-
-	for _, row := range rows {
-		job, err := f.fetchTask(ctx, row)
-		if err == nil {
-			err = f.noteRow(ctx, row, job, f.origin.Results)
-		}
-		if err != nil {
+// fetchTasks is fetchRows for these sweeps.
+func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, err error) {
+	tasks := make([]receive.Task, len(rows))
+	isPending := f.asked.Fetch != nil
+	for i, row := range rows {
+		isDone := f.origin.InPlace != "" || f.origin.HasTask(row.Name, row.Job)
+		tasks[i] = receive.Task{Name: row.Name, IsExpired: row.Expired}
+		if tasks[i].Job, err = f.jobOfTask(ctx, row, isDone); err != nil {
 			return nil, err
 		}
-		ends = append(ends, endOfScript(job))
+		isPending = isPending || !isDone && !row.Expired && hasEnded(tasks[i])
+	}
+	if isPending && f.origin.InPlace == "" {
+		ended := slices.DeleteFunc(slices.Clone(tasks), func(t receive.Task) bool { return !hasEnded(t) })
+		if err := f.deliverTasks(ctx, ended); err != nil {
+			return nil, err
+		}
 	}
 
-	locals, layouts := f.origin.Contested()
-	for _, local := range locals {
-		f.say(contested, local)
-	}
-	for _, local := range layouts {
-		f.say(mixedLayouts, local)
-	}
-	for _, local := range f.origin.MissingInStores(f.array) {
-		f.say(incompleteStore, local)
+	for i, row := range rows {
+		if err := f.noteRow(ctx, row, tasks[i].Job, f.origin.Results); err != nil {
+			return nil, err
+		}
+		ends = append(ends, endOfScript(tasks[i].Job))
 	}
 	return ends, nil
 }
 
-// storedFolder returns the files of the project in one version of the sweep's script.
-func (f *scriptFiles) storedFolder(ctx context.Context, version string) (script.Folder, error) {
-	s, err := f.c.Sweep(ctx, f.asked.Sweep)
-	if err != nil {
-		return nil, err
-	}
-	s.DefinitionVersion = cmp.Or(version, s.DefinitionVersion)
-	bundle, err := storedBundle(ctx, f.c, s)
-	if err != nil {
-		return nil, err
-	}
-	return script.FolderOf(bundle)
-}
+func hasEnded(task receive.Task) bool { return task.Job.ID != "" && uws.Phase(task.Job.Phase).Final() }
 
-func (f *scriptFiles) fetchTask(ctx context.Context, row userapi.SweepRow) (*userapi.Job, error) {
+func (f *scriptFiles) jobOfTask(ctx context.Context, row userapi.SweepRow, isDone bool) (*userapi.Job, error) {
 	shown := filepath.Join(f.origin.Here, allowedName(row.Name))
-	isDone := f.origin.InPlace != "" || f.origin.Tasks[row.Name].Job == row.Job && !f.lacksFiles(row.Name)
 	if row.Expired && !isDone {
 		f.say(warningTopic("the files of these rows have expired"), shown)
 	}
@@ -93,24 +85,51 @@ func (f *scriptFiles) fetchTask(ctx context.Context, row userapi.SweepRow) (*use
 		}
 	}
 	job, err := f.c.Job(ctx, row.Job)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		f.sayNotes(job, shown)
 	}
-	f.sayNotes(job, shown)
-	if isDone && f.asked.Fetch == nil || !uws.Phase(job.Phase).Final() {
-		return job, nil
-	}
-
-	job.Row = row.Name
-	f.origin.OnlyAsked = isDone
-	return job, f.fetch(ctx, job, f.origin.Results)
+	return job, err
 }
 
-func (f *scriptFiles) lacksFiles(task string) bool {
-	for local := range f.origin.Tasks[task].Files {
-		if _, err := os.Lstat(local); errors.Is(err, os.ErrNotExist) {
-			return true
+// deliverTasks delivers all tasks together, so that the result does not depend on which of them are new.
+func (f *scriptFiles) deliverTasks(ctx context.Context, tasks []receive.Task) error {
+	s, err := f.c.Sweep(ctx, f.asked.Sweep)
+	if err != nil {
+		return err
+	}
+	if err := checkIDAsName(s.ID); err != nil {
+		return err
+	}
+	for i, task := range tasks {
+		tasks[i].IsExpired = task.IsExpired || task.Job.Phase == string(uws.Archived)
+		if tasks[i].IsExpired {
+			continue
+		}
+		if tasks[i].Outputs, err = f.list(ctx, task.Job, f.origin.Results); err != nil {
+			return err
 		}
 	}
-	return false
+
+	folderOf := func(version string) (script.Folder, error) {
+		stored := *s
+		stored.DefinitionVersion = cmp.Or(version, s.DefinitionVersion)
+		bundle, err := storedBundle(ctx, f.c, &stored)
+		if err != nil {
+			return nil, err
+		}
+		return script.FolderOf(bundle)
+	}
+	report, err := f.origin.DeliverArray(ctx, f.newDelivery(ctx, s.ID, f.origin.Results), tasks, folderOf)
+
+	f.sayReport(report)
+	topics := map[fileTopic][]string{displacedVersions: report.Displaced, incompleteStore: report.Lacking}
+	for conflict, paths := range report.Conflicts {
+		topics[conflicts[conflict]] = paths
+	}
+	for topic, paths := range topics {
+		for _, local := range paths {
+			f.say(topic, local)
+		}
+	}
+	return err
 }

@@ -5,12 +5,12 @@ import (
 	"fmt"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/userapi"
 )
 
 // rememberSweep saves what --attach needs. The files of an earlier array with that name stay known.
-func (r *scriptRun) rememberSweep(id string, origin *ownscript.Origin) {
+func (r *scriptRun) rememberSweep(id string, origin *receive.Origin) {
 	if earlier := r.readOrigin(id); earlier != nil && origin.Tasks == nil && earlier.Results == origin.Results {
 		origin.Tasks = earlier.Tasks
 	}
@@ -47,7 +47,7 @@ func (r *scriptRun) attachToSweep(ctx context.Context, s *userapi.Sweep) error {
 }
 
 // resumeSweepStep finds the step of an attached sweep, and the rows that were delivered earlier.
-func (r *scriptRun) resumeSweepStep(id string, origin *ownscript.Origin) {
+func (r *scriptRun) resumeSweepStep(id string, origin *receive.Origin) {
 	r.record = r.openHistory(origin.Here, origin.Here)
 	for _, step := range r.record.Steps() {
 		if step.ID != id || step.Kind != history.Run {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/userapi"
@@ -35,7 +36,7 @@ func (r *scriptRun) beginAgain(warning string, leftOut []string, err error) erro
 		return err
 	}
 	if leftOut != nil {
-		r.insist("%s: %s", warning, ownscript.Some(leftOut))
+		r.insist("%s: %s", warning, project.Some(leftOut))
 	}
 	return errScriptChanged
 }

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
 	"consort/shared/script"
 	"consort/shared/sweep"
@@ -21,14 +22,13 @@ import (
 // scriptFiles downloads the files of a script's jobs, and reports what package delivery has done with them.
 type scriptFiles struct {
 	*scriptRun
-	origin *ownscript.Origin
+	origin *receive.Origin
 
 	mu       sync.Mutex
 	said     map[fileTopic][]string // paths by what is said about them
-	withheld []ownscript.Withheld
+	withheld []receive.Withheld
 
-	ownRows map[string]bool      // the jobs of the rows that the command names; nil stands for all
-	array   *ownscript.ArrayRows // set while the tasks of an array are fetched
+	ownRows map[string]bool // the jobs of the rows that the command names; nil stands for all
 }
 
 // fileTopic is the beginning of a line that lists files.
@@ -63,7 +63,7 @@ func (f *scriptFiles) finish(ctx context.Context) {
 		if topic.isWarning {
 			show = f.insist
 		}
-		show("%s: %s", topic.text, ownscript.Some(slices.Compact(f.said[topic]))) // tasks can share files
+		show("%s: %s", topic.text, project.Some(slices.Compact(f.said[topic]))) // tasks can share files
 	}
 }
 
@@ -87,42 +87,35 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 	if job.Phase == string(uws.Archived) {
 		return nil
 	}
-	if allowedName(job.ID) != job.ID || strings.Contains(job.ID, `\`) {
-		return fmt.Errorf("the server returned the invalid job id %q", job.ID)
-	}
 	outputs, err := f.list(ctx, job, dir)
 	if err != nil {
 		return err
 	}
+	report, err := f.origin.Deliver(ctx, f.newDelivery(ctx, job.ID, dir), f.asked.Sweep, outputs)
+	f.sayReport(report)
+	return err
+}
 
-	folderOf := f.asked.Sweep
-	if f.origin.IsArray {
-		folderOf = ""
-		outputs.Task = job.Row
-		outputs.Array = f.array
-	}
-	report, withheld, err := f.origin.Deliver(ctx, dir, folderOf, outputs)
-	for outcome, paths := range report {
+func (f *scriptFiles) sayReport(report receive.Report) {
+	for outcome, paths := range report.Paths {
 		for _, p := range paths {
 			f.say(topicOf(outcome), p)
 		}
 	}
-	for _, w := range withheld {
+	for _, w := range report.Withheld {
 		f.say(fileTopic{text: "Not downloaded, because " + w.Why}, w.Local)
 	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.withheld = append(f.withheld, withheld...)
-	return err
+	f.withheld = append(f.withheld, report.Withheld...)
 }
 
-// list returns the outputs of a job, with names that are possible in dir. The members of its collection come first.
-func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (ownscript.Outputs, error) {
-	out := ownscript.Outputs{Job: job, Results: map[int]string{}}
-	out.Download = func(string, map[int]string) error { return nil }
-	if len(job.Results) == 0 {
-		return out, nil
+// list returns the outputs of a job, with names that are possible in dir.
+func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (receive.Outputs, error) {
+	out := receive.Outputs{Job: job}
+	if err := checkIDAsName(job.ID); err != nil || len(job.Results) == 0 {
+		return out, err
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return out, err
@@ -143,65 +136,44 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (o
 				out.Folders = append(out.Folders, names.folder("", stored))
 			}
 			for _, m := range page.Members {
-				out.Results[len(out.Files)] = script.FilesResult + "/" + m.Path
-				m.Path = names.file("", m.Path)
-				out.Files = append(out.Files, m)
+				file := receive.MemberFile(job.ID, script.FilesResult, len(out.Files), m, names.file("", m.Path))
+				out.Files = append(out.Files, file)
 			}
 		}
 	}
 
-	members := len(out.Files)
 	values := f.origin.StoredValues() // a folder has all its files, so it can be a member
-	if r := findResult(job, ownscript.ValuesResult); r != nil && !r.Collection && !names.taken[f.system.normalName(values)] {
-		out.Results[members] = r.ID
-		out.Files = append(out.Files,
-			userapi.Member{Path: names.file("", values), URL: r.URL, SHA256: r.SHA256, Size: r.Size, Modified: r.Modified})
-	}
-
-	out.Download = func(staging string, wanted map[int]string) error {
-		return f.download(ctx, &out, members, staging, wanted)
-	}
-	out.Waiting = func() {
-		f.notify("Waiting for another download before saving files in %s. If you have suspended a consort command "+
-			"in any directory, let it continue.", dir)
-	}
-	if f.stateDir() != "" {
-		out.Turns = filepath.Join(f.stateDir(), "download-lock")
+	if r := findResult(job, receive.ValuesResult); r != nil && !r.Collection && !names.taken[f.system.normalName(values)] {
+		out.Files = append(out.Files, receive.ResultFile(job.ID, *r, names.file("", values)))
 	}
 	return out, nil
 }
 
-// download implements ownscript.Outputs.Download. Members that follow each other share their requests.
-func (f *scriptFiles) download(ctx context.Context, out *ownscript.Outputs, members int, dir string, names map[int]string) error {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
+// checkIDAsName fails if the id of a job or a sweep cannot be a part of a file name.
+func checkIDAsName(id string) error {
+	if allowedName(id) != id || strings.Contains(id, `\`) {
+		return fmt.Errorf("the server returned the invalid id %q", id)
 	}
-	defer root.Close()
-
-	shown := &resultDownload{meter: f.newMeter(), replace: true}
-	defer shown.meter.clear()
-	downloads := map[int]userapi.Download{}
-	for i, name := range names {
-		m := out.Files[i]
-		shown.meter.total += m.Size
-		downloads[i] = shown.download(name, m.URL, m.SHA256, m.Size)
-	}
-
-	run := userapi.MemberDownloads{Job: out.Job.ID, Result: script.FilesResult, Done: func(int, bool) {}}
-	for i := 0; i <= members; i++ {
-		if d, isWanted := downloads[i]; isWanted && i < members {
-			run.Files = append(run.Files, d)
-			continue
-		}
-		if err := f.c.DownloadMembers(ctx, root, run); err != nil {
-			return err
-		}
-		run.Offset = i + 1
-		run.Files = nil
-	}
-	if d, isWanted := downloads[members]; isWanted {
-		_, err = f.c.Download(ctx, root, d)
-	}
-	return err
+	return nil
 }
+
+// newDelivery returns a delivery that downloads its files from the server.
+func (f *scriptFiles) newDelivery(ctx context.Context, id, dir string) *delivery.Delivery {
+	d := &delivery.Delivery{Job: id, Dir: dir}
+	d.Fetch = func(staging string, files []*delivery.File) error {
+		shown := f.newMeter()
+		defer shown.clear()
+		for _, file := range files {
+			shown.total += file.Size
+		}
+		return receive.Fetch(ctx, f.c, staging, files, shown.add)
+	}
+	d.Waiting = func() { f.notify(waitingForDownload, dir) }
+	if f.stateDir() != "" {
+		d.Turns = filepath.Join(f.stateDir(), "download-lock")
+	}
+	return d
+}
+
+const waitingForDownload = "Waiting for another download before saving files in %s. If you have suspended a consort " +
+	"command in any directory, let it continue."

@@ -10,6 +10,7 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -145,7 +146,7 @@ func (r *scriptRun) recordJob(id string) {
 }
 
 // resumeStep finds the step of an attached job, and adds the options that decide which files go where.
-func (r *scriptRun) resumeStep(job *userapi.Job, origin *ownscript.Origin) {
+func (r *scriptRun) resumeStep(job *userapi.Job, origin *receive.Origin) {
 	r.record = r.openHistory(origin.Here, origin.Here)
 	step := r.record.Step(job.ID)
 	if step == nil {

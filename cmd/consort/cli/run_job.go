@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/errno"
@@ -116,7 +117,7 @@ func (r *scriptRun) originFile(job string) string {
 }
 
 // saveOrigin also removes the notes of jobs that have long been forgotten.
-func (r *scriptRun) saveOrigin(job string, origin *ownscript.Origin) error {
+func (r *scriptRun) saveOrigin(job string, origin *receive.Origin) error {
 	const life = 400 * 24 * time.Hour
 	dir := filepath.Dir(r.originFile(job))
 	notes, _ := os.ReadDir(dir) // ids sort by time
@@ -136,8 +137,8 @@ func (r *scriptRun) saveOrigin(job string, origin *ownscript.Origin) error {
 }
 
 // readOrigin returns what saveOrigin has saved for a job or a sweep, or nil.
-func (r *scriptRun) readOrigin(id string) *ownscript.Origin {
-	origin := new(ownscript.Origin)
+func (r *scriptRun) readOrigin(id string) *receive.Origin {
+	origin := new(receive.Origin)
 	if text, err := os.ReadFile(r.originFile(id)); err != nil || json.Unmarshal(text, origin) != nil {
 		return nil
 	}
@@ -174,7 +175,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 }
 
 // redirect applies the options of an --attach to a saved origin.
-func (r *scriptRun) redirect(origin *ownscript.Origin) (err error) {
+func (r *scriptRun) redirect(origin *receive.Origin) (err error) {
 	r.account.AsWritten = origin.AsWritten
 	if origin.InPlace != "" {
 		r.notify("The job's files stay in %s.", origin.InPlace)
@@ -202,7 +203,7 @@ func (r *scriptRun) redirect(origin *ownscript.Origin) (err error) {
 }
 
 // finishJob follows a job, fetches its files, and returns its status.
-func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *ownscript.Origin) error {
+func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *receive.Origin) error {
 	id := job.ID
 	err := r.follow(ctx, job)
 	if ctx.Err() != nil {
@@ -266,8 +267,8 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *own
 }
 
 // adviseFetching prints the command that delivers the withheld files of a job.
-func (r *scriptRun) adviseFetching(job *userapi.Job, origin *ownscript.Origin, withheld []ownscript.Withheld) {
-	line := "consort run --attach " + job.ID + " " + ownscript.FetchOptions(withheld)
+func (r *scriptRun) adviseFetching(job *userapi.Job, origin *receive.Origin, withheld []receive.Withheld) {
+	line := "consort run --attach " + job.ID + " " + receive.FetchOptions(withheld)
 	if r.attach != "" && r.asked.Results != "" {
 		line += " -d " + shellword.Quote(r.asked.Results)
 	} else {

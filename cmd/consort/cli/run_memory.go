@@ -94,7 +94,6 @@ func (r *scriptRun) sameKeyedJob(made userapi.Submitted, err error) (userapi.Sub
 	}
 	r.insist("Warning: this --key was already used for job %s, so no new job is created. Some project files have "+
 		"changed since that job received them, and the job does not get those changes.", earlier)
-	r.script.Origin.LacksData = true
 	r.script.Origin.HasOtherFiles = true
 	return userapi.Submitted{ID: earlier}, nil
 }

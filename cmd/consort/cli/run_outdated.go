@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -45,7 +45,7 @@ func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
 	}
 	return nil, &advice{
 		fmt.Errorf("files at %s have changed since rows of %s used them: %s", r.account.Name, r.asked.Sweep,
-			safeLine(ownscript.Some(changed))),
+			safeLine(project.Some(changed))),
 		fmt.Sprintf("Nothing was started. --replace would run %s again. --only-failed would keep all results, "+
 			"although they come from the earlier versions of these files.",
 			countRows(replaced)),
@@ -98,7 +98,8 @@ func (r *scriptRun) usedSiteFiles(ctx context.Context, rows []userapi.SweepRow) 
 	used, pathsOf, others := map[string][]siteUse{}, r.script.SitePaths(), []string{}
 	var mu sync.Mutex
 	var work errgroup.Group
-	work.SetLimit(parallelCompares)
+	const parallelRows = 8
+	work.SetLimit(parallelRows)
 	for _, row := range rows {
 		paths := pathsOf(row.Cells)
 		if paths == nil {
@@ -131,7 +132,7 @@ func (r *scriptRun) usedSiteFiles(ctx context.Context, rows []userapi.SweepRow) 
 	if len(others) > 0 {
 		r.notify("Warning: this command does not include these rows, so their files at the site were not compared "+
 			"with the versions that the rows have used: %s",
-			safeLine(ownscript.Some(others)))
+			safeLine(project.Some(others)))
 	}
 	return used, work.Wait()
 }

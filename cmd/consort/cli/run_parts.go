@@ -6,7 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -72,7 +73,7 @@ const rowsStartAfresh = "A row that runs again starts from the beginning. To con
 	"files into the working directory, and run the script as a single job with that row's values."
 
 // adviceAfterParts says how to go on after a script with checkpoints was aborted.
-func adviceAfterParts(job *userapi.Job, origin *ownscript.Origin) string {
+func adviceAfterParts(job *userapi.Job, origin *receive.Origin) string {
 	text := "To continue from the checkpoint files, run the same command again."
 	switch {
 	case origin.Results != origin.Here:
@@ -103,7 +104,7 @@ func doubtsOfParts(job *userapi.Job) (warnings []string) {
 	}
 
 	for _, text := range slices.Sorted(maps.Keys(parts)) {
-		warnings = append(warnings, ownscript.Some(parts[text])+": "+text)
+		warnings = append(warnings, project.Some(parts[text])+": "+text)
 	}
 	return warnings
 }

@@ -9,13 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
 // finishRows waits for a sweep, fetches the files of its rows, and returns their status.
-func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange, origin *ownscript.Origin) error {
+func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange, origin *receive.Origin) error {
 	name := r.asked.Sweep
 	again := "Repeat the command to finish whatever is missing."
 	retry := again + " If you edit a file first, add --only-failed."
@@ -61,7 +61,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 	back.finish(ctx)
 	if len(back.withheld) > 0 {
 		r.insist("The server keeps the other files until their jobs expire. To download them, %s %s",
-			fetching, ownscript.FetchOptions(back.withheld))
+			fetching, receive.FetchOptions(back.withheld))
 	}
 	if err == nil && r.output == jsonFormat {
 		err = r.printJSON(change)
@@ -163,7 +163,7 @@ func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
 	entries, _ := os.ReadDir(f.origin.Results) // the delivery reports an error
 	for _, e := range entries {
 		dir := filepath.Join(f.origin.Results, e.Name())
-		if !isOfRow[dir] && ownscript.ReadRowFolder(dir).Sweep != "" {
+		if !isOfRow[dir] && receive.ReadRowFolder(dir).Sweep != "" {
 			f.say(earlierRows, dir)
 		}
 	}
@@ -172,7 +172,7 @@ func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
 // fetchRow delivers the files of a row unless its folder has them, and returns its job.
 func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir string) (*userapi.Job, error) {
 	job := &userapi.Job{ID: row.Job, Phase: row.Phase, Reason: row.Reason}
-	known := ownscript.ReadRowFolder(dir)
+	known := receive.ReadRowFolder(dir)
 	isFetched := known.IsWhole(dir, row.Job)
 	if row.Job == "" || row.Expired {
 		if row.Expired && !isFetched {

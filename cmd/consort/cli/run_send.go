@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/packages/solve"
@@ -163,7 +163,7 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 	for _, e := range files {
 		paths = append(paths, e.Path)
 	}
-	what := fmt.Sprintf("%d of %s, %s: %s", len(files), countFiles(int64(all)), bytesText(files.Size()), ownscript.Some(paths))
+	what := fmt.Sprintf("%d of %s, %s: %s", len(files), countFiles(int64(all)), bytesText(files.Size()), project.Some(paths))
 	doubt := r.script.Doubt
 	if files.Size() > largeBytes || len(files) > largeCount {
 		doubt = cmp.Or(doubt, "uploads over 100 MB or 5,000 files need confirmation")

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -150,7 +152,7 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	done := old.Counts.Completed + old.Counts.Running
 	return false, &advice{
 		fmt.Errorf("the sweep %s already exists (%s), and the following has changed: %s", old.Name, countsText(old.Counts),
-			ownscript.Some(changed)),
+			project.Some(changed)),
 		fmt.Sprintf("Nothing was started. %s would run its %s again. --only-failed would run %d again, and "+
 			"keep the %d that are completed or running. Both options also add new rows.\nIf a changed file does not "+
 			"matter, leave it out with --without.",
@@ -177,7 +179,7 @@ func (r *scriptRun) makeNextVersion(ctx context.Context, earlier *definition.Bun
 		}
 		if isSame && aside != nil {
 			r.asked.Warnf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
-				"--only-failed: %s", ownscript.Some(aside))
+				"--only-failed: %s", project.Some(aside))
 		}
 		if isSame || !r.flags.replace {
 			return changed, nil
@@ -268,7 +270,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if origin.IsArray {
 		r.arrayNames().write(r.project.Bundle.Definition.Run.Environment[sbatch.ArrayIDVariable], change.Sweep.ID)
 	}
-	origin.Rows = ownscript.SubmittedRows{
+	origin.Rows = receive.SubmittedRows{
 		Version: change.Sweep.DefinitionVersion, Count: r.script.Rows.Len(), Replaces: r.flags.replace,
 	}
 	if !change.RowsFollow {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/sbatch"
@@ -112,7 +112,7 @@ func (r singleton) await(ctx context.Context) error {
 		for _, target := range namesakes {
 			r.settings.After = append(r.settings.After, setting.AfterAny+":"+target)
 		}
-		r.insist("Because of --dependency=singleton, the job waits for %s.", ownscript.Some(namesakes))
+		r.insist("Because of --dependency=singleton, the job waits for %s.", project.Some(namesakes))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/remote"
 	"consort/shared/atomicfile"
 	"consort/shared/flagvalue"
@@ -148,7 +149,7 @@ func (o *ownSite) logIn(ctx context.Context, target string) error {
 	if o.name == "" && len(o.installed) > 1 {
 		return fmt.Errorf("that account has the sites %s; give the name of one of them, or first run: consort "+
 			"site connect %s --name NAME",
-			ownscript.Some(o.installed), target)
+			project.Some(o.installed), target)
 	}
 	o.name = cmp.Or(o.name, strings.Join(o.installed, ""))
 	return err

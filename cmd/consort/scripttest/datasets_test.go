@@ -184,7 +184,8 @@ assert os.system("consort run sh -c \"python3 db.py c.db job\"") == 0
 db.close()'`)
 	u.ok("python3 db.py c.db", "rows: old job job job end")
 
-	u.ok("mv c.db ~; ln -s ~/c.db .; consort run sh -c 'python3 db.py c.db job'", "Warning: symbolic links", ".db-wal")
+	u.ok("mv c.db ~; ln -s ~/c.db .; consort run sh -c 'python3 db.py c.db job'", "Warning: symbolic links")
+	u.ok("python3 db.py c.j0*.db", "rows: old job job job job end")
 }
 
 func TestRowRemembersLinkedStore(t *testing.T) {
@@ -193,4 +194,15 @@ func TestRowRemembersLinkedStore(t *testing.T) {
 	u.ok("echo 'mkdir z; echo m >z/.zarray; echo chunk >z/0; echo p >plot' >job.sh; " + sweep)
 	u.ok("mv scan/1/z ~/large; ln -s ~/large scan/1/z; rm scan/1/plot; " + sweep)
 	u.ok("rm scan/1/z; "+sweep+"; cat scan/1/z/0", "chunk")
+}
+
+// TestDirectoryBecomesStore has tasks that add the metadata to chunks which they have received.
+func TestDirectoryBecomesStore(t *testing.T) {
+	u := atDev(t)
+	u.ok("mkdir z; echo old | tee z/{0,1,2,kept}")
+	u.writeArray("echo meta >z/.zarray; echo new >z/$i")
+	u.ok("consort run --name fill job; consort run --attach fill -d ../elsewhere", "!Warning")
+	for _, dir := range []string{"z", "../elsewhere/z"} {
+		u.wantStore(dir, ".zarray:meta 0:new 1:new 2:new kept:old")
+	}
 }

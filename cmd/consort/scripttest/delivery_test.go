@@ -28,6 +28,13 @@ func TestOnlyCopiesStay(t *testing.T) {
 	u.ok("consort job abort $(consort job ls | grep -E 'EXECUTING|QUEUED' | cut -d' ' -f1)")
 }
 
+func TestRoutineBackups(t *testing.T) {
+	u := atDev(t)
+	u.ok("echo mine >chain; consort run sh -c 'echo 1 >chain'", "previous versions")
+	u.ok("for n in 2 3 4; do consort run sh -c \"echo $n >chain\"; done", "!previous versions")
+	u.ok("cat .consort-replaced/*/chain | xargs", "mine 3")
+}
+
 func TestFilesInUnusualPlaces(t *testing.T) {
 	u := atDev(t)
 	first := u.ok("consort run -q --detach sh -c 'echo 1 | tee a b'")

@@ -55,7 +55,7 @@ func leaveAtSite(ctx context.Context, o *workspace.OnDisk, d *definition.Definit
 	to.Modes = OutputModes(o, given)
 	outputs, report, err := to.Deliver(ctx, outputsToLeave(o, d.Script.Directory, all))
 	if d.IsArray() { // the other files belong to the other tasks
-		delete(report, delivery.Leftover)
+		delete(report.Paths, delivery.Leftover)
 	}
 	noteDelivery(o, outputs, report)
 	if err != nil {
@@ -95,11 +95,11 @@ func noteDelivery(o *workspace.OnDisk, d *delivery.Delivery, report delivery.Rep
 		}
 		o.Notes.List(about, names, "")
 	}
-	note(delivery.BesideProtected.String(), report[delivery.BesideProtected])
-	note(delivery.Leftover.String(), report[delivery.Leftover])
+	note(delivery.BesideProtected.String(), report.Paths[delivery.BesideProtected])
+	note(delivery.Leftover.String(), report.Paths[delivery.Leftover])
 
 	outside := filepath.Join(d.Dir, script.OutsideDir) + "/"
-	note("files that the script wrote above its working directory were saved as", slices.DeleteFunc(report[delivery.Written],
+	note("files that the script wrote above its working directory were saved as", slices.DeleteFunc(report.Paths[delivery.Written],
 		func(p string) bool { return !strings.HasPrefix(p, outside) }))
 }
 

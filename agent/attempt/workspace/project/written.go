@@ -34,6 +34,7 @@ type Compared struct {
 	*workspace.Ended
 	Given     script.Folder
 	Unchanged []string // see definition.WorkFolder
+	passedOn  []string // untouched, but in a unit that the script has changed
 	bundle    *definition.Bundle
 }
 
@@ -51,7 +52,7 @@ func Compare(
 	collectAbove(e)
 
 	err = e.ReadWork(d, func(work definition.WorkFolder, _ definition.Values) {
-		c.Unchanged = unchanged(ctx, e, work, c.Given, d.Script.Directory, untouched)
+		c.Unchanged, c.passedOn = unchanged(ctx, e, work, c.Given, d.Script.Directory, untouched)
 		c.Unchanged = append(c.Unchanged, siteapi.ProvenanceFile, siteapi.HomePath) // they travel apart from the results
 	})
 	return c, cmp.Or(err, context.Cause(ctx))
@@ -75,6 +76,7 @@ func (c *Compared) Collect(ctx context.Context) (workspace.Collected, error) {
 
 	all := withoutGivenEmpty(found.Files, c.Unchanged)
 	all = withoutLaterFiles(e, all)
+	c.markChanges(all)
 	countPassedOn(e, c.bundle, c.Given, all)
 	noteNamesOfNest(e, all)
 	all = leaveAtSite(ctx, &e.OnDisk, d, c.Given, all)
@@ -82,6 +84,20 @@ func (c *Compared) Collect(ctx context.Context) (workspace.Collected, error) {
 		all = withHomeArchive(ctx, e, all)
 	}
 	return workspace.Collected{Files: all, Missing: found.Missing}, context.Cause(ctx)
+}
+
+// markChanges tells the client which results the script has written, because equal content does not show that.
+func (c *Compared) markChanges(all []job.Output) {
+	isPassedOn := setOf(c.passedOn)
+	for i, f := range all {
+		switch {
+		case filelist.IsFolder(f.Path):
+		case isPassedOn[f.LocalPath()]:
+			all[i].Change = siteapi.PassedOn
+		default:
+			all[i].Change = siteapi.Written
+		}
+	}
 }
 
 // unlockOutputs makes readable what is left out because a script has taken that right away. It reports whether there
@@ -172,11 +188,11 @@ func untouched(e *workspace.Ended, given script.Folder) map[string]bool {
 	return untouched
 }
 
-// unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed. A dataset with any change is
-// a result as a whole: only then is it complete in another directory, and only then can its old files be told apart.
+// unchanged returns definition.WorkFolder.Unchanged, and notes what the script has removed. A unit with any change is a
+// result as a whole, because only then is it complete in another directory. Its untouched files are passed on.
 func unchanged(
 	ctx context.Context, e *workspace.Ended, found definition.WorkFolder, folder script.Folder, directory string, untouched map[string]bool,
-) (paths []string) {
+) (paths, passedOn []string) {
 	work, placed := found.FS, e.InputTime
 	var removed, removedDirs []string
 	for _, f := range folder {
@@ -201,11 +217,11 @@ func unchanged(
 	paths = append(paths, unwritten...)
 
 	isUnchanged := setOf(paths)
-	changed := changedDatasets(work, slices.Concat(folder, chained), directory, isUnchanged, removed)
-	databases := changedDatabases(work, slices.Concat(folder, chained), isUnchanged)
-	isInChanged := func(p string) bool { return changed.Of(p) != "" || databases[p] || databases[delivery.DatabaseOf(p)] }
-	reportRemoved(e, folder, directory, slices.DeleteFunc(slices.Concat(removed, removedDirs), isInChanged))
-	return slices.DeleteFunc(paths, isInChanged)
+	changed := changedUnits(work, slices.Concat(folder, chained), directory, isUnchanged, removed)
+	isInChanged := func(p string) bool { return changed.Of(p).Kind != delivery.Single }
+	reportRemoved(e, folder, directory, slices.Concat(removed, removedDirs), isInChanged)
+	passedOn = slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return !isInChanged(p) })
+	return slices.DeleteFunc(paths, isInChanged), passedOn
 }
 
 // chainedInputs returns what is left of the results of other jobs that a script got, and the paths of those that still
@@ -233,73 +249,59 @@ func chainedInputs(work definition.WorkFolder, directory string, placed time.Tim
 	return all, unwritten
 }
 
-// changedDatasets returns the datasets of a folder that still exist, and in which a file was written or removed.
-func changedDatasets(work fs.FS, folder script.Folder, directory string, isUnchanged map[string]bool, removed []string) delivery.Datasets {
-	isLeft := map[string]bool{}
+// changedUnits returns the datasets and databases that have received files, and in which a file was written or removed.
+func changedUnits(work fs.FS, folder script.Folder, directory string, isUnchanged map[string]bool, removed []string) delivery.Units {
+	isRemoved := setOf(removed)
+	files := newFiles(work, folder)
 	for _, f := range folder {
-		isLeft[f.Path] = true
+		if !isRemoved[f.Path] || delivery.DatabaseOf(f.Path) != "" { // a removed journal has changed its database
+			files = append(files, f.Path)
+		}
 	}
-	for _, p := range removed {
-		delete(isLeft, p)
-	}
-	datasets := delivery.FindDatasets(slices.Collect(maps.Keys(isLeft)))
-	maps.DeleteFunc(datasets, func(dir string, _ bool) bool { return script.IsFrame(directory, dir) })
+	units := delivery.FindUnits(files)
+	maps.DeleteFunc(units, func(dir string, _ delivery.Kind) bool { return script.IsFrame(directory, dir) })
 
-	changed := delivery.Datasets{}
-	for _, p := range removed {
-		changed[datasets.Of(p)] = true
+	changed := delivery.Units{}
+	for _, p := range slices.Concat(files, removed) {
+		if unit := units.Of(p); !isUnchanged[p] && path.Base(p) != delivery.TableLock {
+			changed[unit.Path] = unit.Kind
+		}
 	}
-	for dir := range datasets {
-		if datasets.Of(dir) == "" && hasWrittenFile(work, dir, isUnchanged) {
-			changed[dir] = true
+	for dir, kind := range units {
+		if kind.IsDir() && units.Of(dir).Path == dir && hasWrittenFile(work, dir, isUnchanged) {
+			changed[dir] = kind
 		}
 	}
 	return changed
 }
 
-// changedDatabases returns the SQLite databases that were received and still exist, and whose journal has changed.
-// A database that was received with a journal also counts if only the database has changed.
-func changedDatabases(work fs.FS, folder script.Folder, isUnchanged map[string]bool) map[string]bool {
-	changed := map[string]bool{}
+// newFiles returns the files that a script has added to the directories that it got. They can make a directory a
+// dataset. Of the journals, only a write-ahead log can have new rows while its database is unchanged.
+func newFiles(work fs.FS, folder script.Folder) (files []string) {
+	isKnown, dirs := map[string]bool{}, map[string]bool{}
 	for _, f := range folder {
-		database := delivery.DatabaseOf(f.Path)
-		if database == "" || isUnchanged[f.Path] && isUnchanged[database] {
-			continue
+		isKnown[f.Path] = true
+		for dir := path.Dir(f.Path); !dirs[dir]; dir = path.Dir(dir) {
+			dirs[dir] = true
 		}
-		if info, err := fs.Lstat(work, database); err == nil && info.Mode().IsRegular() {
-			changed[database] = true
-		}
-	}
-
-	for _, journal := range journalsWithRows(work, folder) {
-		database := delivery.DatabaseOf(journal)
-		if !isUnchanged[journal] && isUnchanged[database] && delivery.IsDatabase(work, database) {
-			changed[database] = true
-		}
-	}
-	return changed
-}
-
-// journalsWithRows returns the write-ahead logs next to the files of a folder, unless they are empty. Only these
-// journals can have new rows while their database is unchanged.
-func journalsWithRows(work fs.FS, folder script.Folder) (journals []string) {
-	dirs := map[string]bool{}
-	for _, f := range folder {
-		dirs[path.Dir(f.Path)] = true
 	}
 
 	for dir := range dirs {
 		entries, _ := fs.ReadDir(work, dir) // MatchOutputs names what is unreadable
 		for _, e := range entries {
-			if !strings.HasSuffix(e.Name(), "-wal") {
-				continue
-			}
-			if info, err := e.Info(); err == nil && info.Size() > 0 {
-				journals = append(journals, path.Join(dir, e.Name()))
+			p := path.Join(dir, e.Name())
+			if !e.IsDir() && !isKnown[p] && (delivery.DatabaseOf(p) == "" || hasRows(work, p)) {
+				files = append(files, p)
 			}
 		}
 	}
-	return journals
+	return files
+}
+
+func hasRows(work fs.FS, journal string) bool {
+	info, err := fs.Lstat(work, journal)
+	isLog := err == nil && info.Size() > 0 && strings.HasSuffix(journal, "-wal")
+	return isLog && delivery.IsDatabase(work, delivery.DatabaseOf(journal))
 }
 
 // isPartOfDataset reports whether a path is directly in a dataset, like the linked subtables of a measurement set.
@@ -346,11 +348,12 @@ func isRemoved(f script.File, info fs.FileInfo, err error) bool {
 	return info.IsDir()
 }
 
-// reportRemoved records what a script has removed: as a note for people, and as a bitmap for the client.
-func reportRemoved(e *workspace.Ended, folder script.Folder, directory string, removed []string) {
+// reportRemoved records what a script has removed: as a note for people, and as a bitmap for the client. The note
+// leaves out the files of units that are results, because their old version does not stay.
+func reportRemoved(e *workspace.Ended, folder script.Folder, directory string, removed []string, isInResult func(string) bool) {
 	var quoted []string
 	for _, p := range removed {
-		if !filelist.IsFolder(p) {
+		if !filelist.IsFolder(p) && !isInResult(p) {
 			quoted = append(quoted, strconv.Quote(script.ResultPath(directory, p)))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 )
 
@@ -145,7 +146,7 @@ func (s *Script) isOfSite(typed, p string) bool {
 	if i := strings.IndexAny(p, "{*?["); i >= 0 && !s.exists(p) {
 		fixed = p[:i] + "_"
 	}
-	return levelsUp(p) > 0 && (isAncestor(p) || ofSystem.MatchString(typed) || !s.exists(path.Dir(fixed)))
+	return project.LevelsUp(p) > 0 && (project.IsAncestor(p) || ofSystem.MatchString(typed) || !s.exists(path.Dir(fixed)))
 }
 
 func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) error {
@@ -161,9 +162,9 @@ func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) e
 				return err
 			}
 		case p == "." || p == "":
-		case isAncestor(p):
+		case project.IsAncestor(p):
 			s.Origin.Named = append(s.Origin.Named, p)
-			if s.OnlyNamed || levelsUp(p) > s.Origin.ProjectLevels {
+			if s.OnlyNamed || project.LevelsUp(p) > s.Origin.ProjectLevels {
 				s.note("These parent directories are not uploaded in full, although an argument names them; add "+
 					"the files that the job needs with --with", p)
 			}
@@ -173,7 +174,7 @@ func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) e
 			if s.ignored[p] && strings.ContainsAny(text, "*?") {
 				s.note("Warning: git ignores these files, but they are uploaded because an argument matches them", p)
 			}
-			if levelsUp(p) > 0 && isAsTyped {
+			if project.LevelsUp(p) > 0 && isAsTyped {
 				s.note(kept, text)
 			}
 			if err := s.addNamed(ctx, p); err != nil {

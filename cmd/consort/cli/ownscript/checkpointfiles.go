@@ -7,50 +7,14 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
 	"consort/shared/delivery"
-	"consort/shared/lazyregexp"
 )
 
 // This file decides which local checkpoint files a job gets, and which come back.
-
-var wildcards = lazyregexp.New(`\[[^]]*\]|[*?./]`)
-
-// isSpecific reports whether a pattern spells out some part of a name, unlike "**" and ".*".
-func isSpecific(pattern string) bool { return wildcards.ReplaceAllString(pattern, "") != "" }
-
-// covers matches like the site does.
-func covers(pattern, p string) bool {
-	c := definition.Checkpoint{Files: []string{pattern}}
-	return !isAncestor(p) && levelsUp(pattern) == levelsUp(p) && c.Covers(p)
-}
-
-func (o *Origin) isCheckpoint(p string) bool {
-	return slices.ContainsFunc(o.Checkpoints, func(pattern string) bool { return covers(pattern, p) })
-}
-
-// namesCheckpoint reports whether a pattern asks for a path clearly enough to transfer a file that would otherwise stay.
-func (o *Origin) namesCheckpoint(p string) bool {
-	return slices.ContainsFunc(o.Checkpoints, func(pattern string) bool {
-		return isSpecific(pattern) && covers(pattern, p) && spellsHiddenNames(pattern, p)
-	})
-}
-
-func spellsHiddenNames(pattern, p string) bool {
-	for name := range strings.SplitSeq(p, "/") {
-		lower := strings.ToLower(name)
-		if strings.HasPrefix(lower, ".git") || strings.HasPrefix(lower, definition.ReservedDir) {
-			return false
-		}
-		spells := func(part string) bool { return isHidden(part) && isSpecific(part) && covers(part, name) }
-		if isHiddenOutput(name) && !slices.ContainsFunc(strings.Split(pattern, "/"), spells) {
-			return false
-		}
-	}
-	return true
-}
 
 // addCheckpoints lets a single job continue from files that are hidden, ignored by git or outside the project.
 func (s *Script) addCheckpoints(ctx context.Context) error {
@@ -58,12 +22,12 @@ func (s *Script) addCheckpoints(ctx context.Context) error {
 		return nil
 	}
 	for _, pattern := range s.Origin.Checkpoints {
-		if !isSpecific(pattern) {
+		if !receive.IsSpecific(pattern) {
 			continue
 		}
 		s.addParents(pattern)
-		if levels := levelsUp(pattern); levels > s.Origin.ProjectLevels {
-			s.Origin.Named = append(s.Origin.Named, up(levels))
+		if levels := project.LevelsUp(pattern); levels > s.Origin.ProjectLevels {
+			s.Origin.Named = append(s.Origin.Named, project.Up(levels))
 		}
 
 		for _, p := range s.findCheckpoints(pattern) {
@@ -79,26 +43,26 @@ func (s *Script) addCheckpoints(ctx context.Context) error {
 func (s *Script) findCheckpoints(pattern string) []string {
 	found := []string{pattern}
 	if !s.exists(pattern) {
-		for local := range s.Origin.products.files() {
+		for local := range s.Origin.Products.Files() {
 			found = append(found, s.relative(local))
 		}
-		found = slices.DeleteFunc(found, func(p string) bool { return !covers(pattern, p) || !s.isFile(p) })
+		found = slices.DeleteFunc(found, func(p string) bool { return !receive.Covers(pattern, p) || !s.isFile(p) })
 		slices.Sort(found)
 	}
 	return slices.DeleteFunc(found, func(p string) bool {
-		return !s.Origin.namesCheckpoint(p) || s.isExcluded(p) || s.isForeign(p)
+		return !s.Origin.NamesCheckpoint(p) || s.isExcluded(p) || s.isForeign(p)
 	})
 }
 
 // isForeign reports whether a path is code, or belongs to an environment or to another job.
 func (s *Script) isForeign(p string) bool {
-	for dir := range withFolders(p) {
+	for dir := range project.WithFolders(p) {
 		isCopy := s.exists(dir+"/"+HomeMarker) || s.exists(dir+"/"+SnapshotMarker)
-		if isCopy || isEnvironment(s.local(dir)) || ReadRowFolder(s.local(dir)).Sweep != "" {
+		if isCopy || project.IsEnvironment(s.local(dir)) || receive.ReadRowFolder(s.local(dir)).Sweep != "" {
 			return true
 		}
 	}
-	return isCode(p, false)
+	return project.IsCode(p, false)
 }
 
 // settleCheckpoints keeps the rows of a sweep from resuming a trial run, and names the checkpoint files that remain.
@@ -122,39 +86,39 @@ func (s *Script) settleCheckpoints(context.Context) error {
 
 	if unclear != nil {
 		return fmt.Errorf("the rows would resume from these files, which match --checkpoint: %s. Leave the files "+
-			"out with --without to start from the beginning, or add them with --with if the rows need them", Some(unclear))
+			"out with --without to start from the beginning, or add them with --with if the rows need them", project.Some(unclear))
 	}
 	if leftOut != nil {
 		s.leaveOutState(leftOut)
 		s.warnf("The rows start without these files, which match --checkpoint; if one of them is an input, add it "+
-			"with --with: %s", Some(leftOut))
+			"with --with: %s", project.Some(leftOut))
 	}
 	switch {
 	case given == nil:
 	case s.isVariation():
 		s.warnf("Each job starts with these files, which match --checkpoint; to start from the beginning instead, "+
-			"leave them out with --without: %s", Some(given))
+			"leave them out with --without: %s", project.Some(given))
 	default:
-		s.Notef("The job starts with these files, which match --checkpoint: %s", Some(given))
+		s.Notef("The job starts with these files, which match --checkpoint: %s", project.Some(given))
 	}
 	return nil
 }
 
 // leadsToCheckpoint also follows symbolic links, because a job gets a copy of their target.
 func (s *Script) leadsToCheckpoint(p string) bool {
-	if s.Origin.isCheckpoint(p) {
+	if s.Origin.IsCheckpoint(p) {
 		return true
 	}
 	target, err := filepath.EvalSymlinks(s.local(p))
-	return err == nil && s.Origin.isCheckpoint(s.relative(target))
+	return err == nil && s.Origin.IsCheckpoint(s.relative(target))
 }
 
 func (s *Script) isSavedState(p string) bool {
 	if s.files[p].info.IsDir() || p == s.main || !s.leadsToCheckpoint(p) {
 		return false
 	}
-	start, _ := readStart(s.local(p), 4) // hashFiles reports an unreadable file
-	return !isCode(p, definition.IsProgram(start)) && !s.Origin.isDependencyList(p)
+	start, _ := project.ReadStart(s.local(p), 4) // hashFiles reports an unreadable file
+	return !project.IsCode(p, definition.IsProgram(start)) && !s.Origin.IsDependencyList(p)
 }
 
 // leaveOutState also removes the emptied directories that would look like a checkpoint, such as state/step_100. The
@@ -171,7 +135,7 @@ func (s *Script) leaveOutState(paths []string) {
 		for _, suffix := range delivery.JournalSuffixes {
 			remove(p + suffix)
 		}
-		for dir := range withFolders(path.Dir(p)) {
+		for dir := range project.WithFolders(path.Dir(p)) {
 			emptied[dir] = true
 		}
 	}
@@ -179,13 +143,13 @@ func (s *Script) leaveOutState(paths []string) {
 		if emptied[p] {
 			continue
 		}
-		for dir := range withFolders(path.Dir(p)) {
+		for dir := range project.WithFolders(path.Dir(p)) {
 			delete(emptied, dir)
 		}
 	}
 
 	for dir := range emptied {
-		if s.Origin.isCheckpoint(path.Dir(dir)) || s.isInDataset(dir) {
+		if s.Origin.IsCheckpoint(path.Dir(dir)) || s.isInDataset(dir) {
 			remove(dir)
 		}
 	}

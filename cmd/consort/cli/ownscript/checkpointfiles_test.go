@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"consort/cmd/consort/cli/receive"
 )
 
 func TestCheckpointUploads(t *testing.T) {
@@ -49,16 +51,16 @@ func TestCheckpointDownloads(t *testing.T) {
 	p := newProject(t, "touch fit.py")
 	for _, c := range []struct{ pattern, output, why string }{
 		{".state", ".state/n", ""},
-		{".state", ".state/.envrc", whyHidden},
-		{".*", ".envrc", whyHidden},
-		{".g*", ".git/config", whyHidden},
-		{"fit*", "fit.py", whyCode},
+		{".state", ".state/.envrc", receive.WhyHidden},
+		{".*", ".envrc", receive.WhyHidden},
+		{".g*", ".git/config", receive.WhyHidden},
+		{"fit*", "fit.py", receive.WhyCode},
 		{"../out/st", "../out/st", ""},
-		{"../out/st", "../out/other", whyOutside},
-		{"../*", "../other", whyOutside},
+		{"../out/st", "../out/other", receive.WhyOutside},
+		{"../*", "../other", receive.WhyOutside},
 	} {
 		o := p.mustRead(Command{Parts: Parts{Patterns: []string{c.pattern}}}).Origin
-		if _, why := o.Target(o.Here, o.stored(c.output)); why != c.why {
+		if _, why := o.Target(o.Here, o.Stored(c.output)); why != c.why {
 			t.Errorf("--checkpoint %s withholds %s because %q, want %q", c.pattern, c.output, why, c.why)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/userapi"
 )
 
@@ -47,7 +48,7 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 	}
 	for below := range changed {
 		p := s.Origin.Shown(filepath.Join(top, below))
-		isWanted := !s.OnlyNamed && !isHidden(p) && !s.isExcluded(p)
+		isWanted := !s.OnlyNamed && !project.IsHidden(p) && !s.isExcluded(p)
 		if isWanted && !s.exists(p) {
 			return true, nil
 		}
@@ -68,7 +69,7 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 		if entry == "" || changed[entry] {
 			return true, nil
 		}
-		if local := filepath.Join(top, entry); entry != p && !isLink(local) {
+		if local := filepath.Join(top, entry); entry != p && !project.IsLink(local) {
 			submodules[local] = append(submodules[local], p[len(entry)+1:])
 		}
 	}
@@ -86,7 +87,7 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 
 // isAmongIgnored reports whether the result of listIgnored has a path, or a link or directory above it.
 func isAmongIgnored(ignored []string, p string) bool {
-	for entry := range withFolders(p) {
+	for entry := range project.WithFolders(p) {
 		_, isFile := slices.BinarySearch(ignored, entry)
 		_, isDir := slices.BinarySearch(ignored, entry+"/")
 		if isFile || isDir {
@@ -98,7 +99,7 @@ func isAmongIgnored(ignored []string, p string) bool {
 
 // trackedEntry returns the file, link or submodule under which git has a path, or "".
 func trackedEntry(tracked map[string]string, p string) string {
-	for entry := range withFolders(p) {
+	for entry := range project.WithFolders(p) {
 		if tracked[entry] != "" {
 			return entry
 		}

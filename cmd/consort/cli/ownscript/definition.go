@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/pelletier/go-toml/v2"
 
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -19,15 +20,6 @@ import (
 	"consort/shared/script"
 	"consort/shared/usertext"
 )
-
-// The second result of each script. Its file is not in script.FilesResult.
-const (
-	ValuesResult = "values"
-	ValuesFile   = "values.json"
-)
-
-// StoredValues returns the stored path of ValuesFile, which is in the directory where the user's code runs.
-func (o *Origin) StoredValues() string { return o.stored(path.Join(o.NotebookDir, ValuesFile)) }
 
 // common begins each definition. A sweep knows its script by the digest, so any change of the text is an edit for it.
 const common = `format = 2
@@ -99,7 +91,7 @@ func SourcePath(stored string) string {
 
 // MayBeSource judges a file by its name and its size.
 func MayBeSource(f filelist.Entry) bool {
-	return f.SHA256 != "" && f.Size <= MaxSource && isCode(f.Path, false)
+	return f.SHA256 != "" && f.Size <= MaxSource && project.IsCode(f.Path, false)
 }
 
 // Name returns the name in the definition.
@@ -138,7 +130,7 @@ func (s *Script) document() table {
 		"run": run,
 		"output": []table{
 			{"name": script.FilesResult, "title": "New and changed files", "main": true, "file": "**", "multiplicity": "*"},
-			{"name": ValuesResult, "file": s.Origin.StoredValues(), "multiplicity": "0..1", "values": true},
+			{"name": receive.ValuesResult, "file": s.Origin.StoredValues(), "multiplicity": "0..1", "values": true},
 		},
 	}
 	if s.Parts.Patterns != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/ownscript/lists"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
@@ -149,7 +150,7 @@ func (s *Script) searchList() []lists.Source {
 func (s *Script) mayUseLogin() bool { return len(s.Account.candidates()) > 0 }
 
 func (s *Script) runsPython() bool {
-	isPythonFile := ending(s.main) == ".py" || s.runsNotebook
+	isPythonFile := project.Ending(s.main) == ".py" || s.runsNotebook
 	return isPythonFile || isPython.MatchString(s.argv[0]) || s.dependencies.project.Launcher.Tool != ""
 }
 
@@ -228,9 +229,9 @@ func (s *Script) LeaveOutNewPackages(why string) bool {
 // searchedDirs returns the script's directory, the working directory, and those above them in the project. A directory
 // comes before its parents.
 func (s *Script) searchedDirs() (dirs []string) {
-	for dir := path.Dir(s.main); !isAncestor(dir); dir = path.Dir(dir) {
+	for dir := path.Dir(s.main); !project.IsAncestor(dir); dir = path.Dir(dir) {
 		dirs = append(dirs, dir)
-		if levelsUp(dir) > s.Origin.ProjectLevels {
+		if project.LevelsUp(dir) > s.Origin.ProjectLevels {
 			break
 		}
 	}

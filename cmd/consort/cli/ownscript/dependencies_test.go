@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
 	"consort/shared/userapi"
 )
@@ -25,7 +27,7 @@ func readWithLists(t *testing.T, c Command, files ...string) (*Script, *strings.
 	for _, file := range files {
 		name, text, hasText := strings.Cut(file, "=")
 		if !hasText {
-			text = listTexts[ending(name)]
+			text = listTexts[project.Ending(name)]
 		}
 		folder["paper/"+name] = &fstest.MapFile{Data: []byte(text)}
 	}
@@ -184,8 +186,8 @@ func TestListsAreNotDelivered(t *testing.T) {
 		"envs/new.yaml": true, "../requirements/a.txt": true, "x/Pixi.toml": true, "../binder/environment.yml": true,
 		"../more/b.txt": false, "fit.yml": false, "out/environment.yml": true,
 	} {
-		if got := s.Origin.touchesCode(s.local(p)); got != want {
-			t.Errorf("%s counts as code: %t, want %t", p, got, want)
+		if _, why := s.Origin.Target(s.Origin.Here, s.Origin.Stored(p)); (why == receive.WhyCode) != want {
+			t.Errorf("%s is withheld because %q, want it to count as code: %t", p, why, want)
 		}
 	}
 }

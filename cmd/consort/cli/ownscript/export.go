@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 )
@@ -106,7 +107,7 @@ func (s *Script) warnOfVariables(isNamed map[string]bool, isUntrusted bool) {
 		option = "--export=ALL," + names[0]
 	}
 	s.warnf("Warning: the job starts in a new login environment, without these variables from your shell: %s. Set "+
-		"them in the script, or pass them with an option such as %s", Some(names), option)
+		"them in the script, or pass them with an option such as %s", project.Some(names), option)
 }
 
 // readsVariable reports whether a script uses a variable before it sets it.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
 	"consort/shared/script"
 )
@@ -38,7 +39,7 @@ func (s *Script) addExtra(p string, f *file) {
 	s.extras[p] = f
 
 	dir := path.Dir(p)
-	if isAncestor(dir) || s.files[dir] != nil {
+	if project.IsAncestor(dir) || s.files[dir] != nil {
 		return
 	}
 	if info, err := os.Stat(s.local(dir)); err == nil {
@@ -49,7 +50,7 @@ func (s *Script) addExtra(p string, f *file) {
 // group returns the entry of the working directory, or of one above it, to which a path belongs. A group is left out
 // as a whole, because a script that finds half of its data may not fail.
 func group(p string) (top string) {
-	for top = range withFolders(p) {
+	for top = range project.WithFolders(p) {
 	}
 	return top
 }
@@ -58,7 +59,7 @@ func group(p string) (top string) {
 func (s *Script) limitExtras(context.Context) error {
 	most := Amount{Bytes: 1 << 62, Files: filelist.MaxFiles}
 	if groups := s.trim(most, func(*file) bool { return true }); groups != nil {
-		s.warnf("Warning: not uploaded, because the job would have too many files: %s", Some(groups))
+		s.warnf("Warning: not uploaded, because the job would have too many files: %s", project.Some(groups))
 	}
 	if s.IsConfirmed || s.Sweep != "" { // a stored sweep may have these files already
 		return nil
@@ -70,7 +71,7 @@ func (s *Script) limitExtras(context.Context) error {
 		isTracked[f] = f.SHA256 == "" && !f.info.IsDir() // the search has read the produced files
 	}
 	if groups := s.trim(most, func(f *file) bool { return isTracked[f] }); groups != nil {
-		s.warnf("%s: %s", TooLargeWarning, Some(groups))
+		s.warnf("%s: %s", TooLargeWarning, project.Some(groups))
 	}
 	return nil
 }
@@ -103,7 +104,7 @@ func (s *Script) trim(most Amount, counts func(*file) bool) (groups []string) {
 		group  string
 		isData bool
 	}
-	partOf := func(p string) part { return part{group(p), !s.files[p].info.IsDir() && !isCode(p, false)} }
+	partOf := func(p string) part { return part{group(p), !s.files[p].info.IsDir() && !project.IsCode(p, false)} }
 
 	room := most
 	sizes := map[part]Amount{}
@@ -146,12 +147,11 @@ func (a Amount) isNegative() bool { return a.Bytes < 0 || a.Files < 0 }
 
 // leaveOut removes some extras for good, and returns their groups.
 func (s *Script) leaveOut(isMeant func(p string) bool) (groups []string) {
-	for p, f := range s.extras {
+	for p := range s.extras {
 		if !isMeant(p) {
 			continue
 		}
 		groups = append(groups, group(p))
-		s.Origin.LacksData = s.Origin.LacksData || !f.info.IsDir()
 		delete(s.extras, p)
 		delete(s.files, p)
 	}
@@ -176,7 +176,7 @@ func (s *Script) FitOlderSite() ([]string, error) {
 func (s *Script) Essentials() string {
 	lines := []string{s.Origin.CommandID}
 	for p, f := range s.files {
-		if !f.info.IsDir() && (s.extras[p] == nil || isCode(p, f.IsProgram)) {
+		if !f.info.IsDir() && (s.extras[p] == nil || project.IsCode(p, f.IsProgram)) {
 			lines = append(lines, f.SHA256+p)
 		}
 	}
@@ -186,7 +186,7 @@ func (s *Script) Essentials() string {
 
 // place returns definition.Script.Place.
 func (s *Script) place() string {
-	levels := s.Origin.ProjectLevels - s.Origin.uploadedLevels()
+	levels := s.Origin.ProjectLevels - s.Origin.UploadedLevels()
 	isAbove := func(f script.File) bool { return script.IsAbove(f.Path) }
 	if levels <= 0 || s.IsForOlderSite {
 		return ""
@@ -195,7 +195,7 @@ func (s *Script) place() string {
 		return ""
 	}
 
-	names := s.Origin.lastNames(s.Origin.ProjectLevels + 1)[:levels+1]
+	names := s.Origin.LastNames(s.Origin.ProjectLevels + 1)[:levels+1]
 	if s.Earlier != nil && (s.IsEarlierOwn || s.Earlier.Definition.Script.Place == "") { // another name of the project is no edit
 		names[0], _, _ = strings.Cut(s.Earlier.Definition.Script.Place, "/")
 	}

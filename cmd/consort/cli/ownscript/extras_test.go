@@ -2,12 +2,12 @@ package ownscript
 
 import (
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"consort/cmd/consort/cli/receive/receivetest"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/script"
@@ -18,12 +18,12 @@ import (
 func inRepository(commands string) string { return "cd ..; git init -q; " + commands + "; git add .; " }
 
 // complete delivers the outputs of a job, by their stored paths, and returns the paths that were withheld.
-func (p *project) complete(s *Script, outputs map[string]string) (withheld []string) {
+func (p *testProject) complete(s *Script, outputs map[string]string) (withheld []string) {
 	p.Helper()
 	job := &userapi.Job{}
 	job.ID = "j1"
 	job.Phase = "COMPLETED"
-	_, held, err := s.Origin.Deliver(p.Context(), s.Origin.Results, "", outputsOf(job, outputs, func() {}))
+	report, err := receivetest.Deliver(p.Context(), &s.Origin, job, outputs)
 	if err == nil {
 		err = s.Origin.SaveProducts(p.Context())
 	}
@@ -31,7 +31,7 @@ func (p *project) complete(s *Script, outputs map[string]string) (withheld []str
 		p.Errorf("deliver %v: %v", outputs, err)
 	}
 
-	for _, w := range held {
+	for _, w := range report.Withheld {
 		withheld = append(withheld, w.Path)
 	}
 	return withheld
@@ -156,9 +156,6 @@ func TestWhatTheProjectAdds(t *testing.T) {
 			if !strings.Contains(p.notes, c.note) || c.note == "" && !c.lacksData && strings.Contains(p.notes, notSent) {
 				t.Errorf("got the notes %q, want %q", p.notes, c.note)
 			}
-			if want := c.lacksData || c.command.OnlyNamed; s.Origin.LacksData != want {
-				t.Errorf("LacksData is %t, want %t", s.Origin.LacksData, want)
-			}
 		})
 	}
 }
@@ -217,18 +214,6 @@ func TestEmptyDirectoriesAreLimited(t *testing.T) {
 	s := p.mustRead(Command{})
 	if len(s.files) > maxEmptyDirs+2*minEmptyDirs || s.files["../figures/png"] == nil || !strings.Contains(p.notes, "../a, ../b") {
 		t.Errorf("got %d directories and %q, want about %d with ../figures/png, and a warning", len(s.files), p.notes, maxEmptyDirs)
-	}
-}
-
-func TestBackupIfIgnoredDataWereLeftOut(t *testing.T) {
-	for ignored, wantsBackup := range map[string]bool{"": false, "touch raw": true} {
-		p := newProject(t, inRepository("echo raw >.gitignore; echo all >sum")+ignored)
-		p.complete(p.mustRead(Command{}), map[string]string{".consort-above/1/sum": "half"})
-
-		_, err := os.Stat(p.dir + "/.consort-replaced")
-		if hasBackup := err == nil; hasBackup != wantsBackup {
-			t.Errorf("after %q, there is a backup: %t, want %t", ignored, hasBackup, wantsBackup)
-		}
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/delivery"
@@ -72,20 +74,9 @@ func (s *Script) checkWritable() error {
 	return nil
 }
 
-// Matches reports whether a pattern matches a path or one of its folders. One without "/" matches names at any depth.
-func Matches(pattern, p string) bool {
-	pattern = strings.TrimSuffix(filepath.ToSlash(pattern), "/")
-	for p := range withFolders(p) {
-		if p == pattern || doublestar.MatchUnvalidated(path.Clean(pattern), p) || doublestar.MatchUnvalidated(pattern, path.Base(p)) {
-			return true
-		}
-	}
-	return false
-}
-
 func (s *Script) isExcluded(p string) (found bool) {
 	for _, pattern := range s.Without {
-		if Matches(pattern, p) || filepath.IsAbs(pattern) && Matches("./"+s.relative(pattern), p) {
+		if project.Matches(pattern, p) || filepath.IsAbs(pattern) && project.Matches("./"+s.relative(pattern), p) {
 			found, s.used[pattern] = true, true
 		}
 	}
@@ -134,17 +125,11 @@ func (s *Script) glob(p string) (found []string) {
 	base, pattern := doublestar.SplitPattern(p)
 	matched, _ := fs.Glob(os.DirFS(s.local(base)), pattern) // most arguments are no patterns
 	for _, below := range matched {
-		if !isHidden(below) || isHidden(pattern) {
+		if !project.IsHidden(below) || project.IsHidden(pattern) {
 			found = append(found, path.Join(base, below))
 		}
 	}
 	return found
-}
-
-func isHidden(p string) bool {
-	return slices.ContainsFunc(strings.Split(p, "/"), func(name string) bool {
-		return strings.HasPrefix(name, ".") && !isAncestor(name)
-	})
 }
 
 // addNamed adds a path with all its content. It need not exist: then the script may write it.
@@ -159,7 +144,7 @@ func (s *Script) addNamed(ctx context.Context, p string) error {
 }
 
 func (s *Script) addParents(p string) {
-	for dir := range withFolders(path.Dir(p)) {
+	for dir := range project.WithFolders(path.Dir(p)) {
 		if info, err := os.Stat(s.local(dir)); err == nil && info.IsDir() && s.files[dir] == nil {
 			s.files[dir] = &file{info: info}
 		}
@@ -190,7 +175,7 @@ func (s *Script) add(ctx context.Context, p string, isNamed bool, above []fs.Fil
 	switch {
 	case len(s.files) > 2*filelist.MaxFiles || ctx.Err() != nil:
 		return cmp.Or(ctx.Err(), errTooMany)
-	case errors.Is(err, fs.ErrNotExist) && !isLink(s.local(p)):
+	case errors.Is(err, fs.ErrNotExist) && !project.IsLink(s.local(p)):
 		s.note(notSent+ofVanished, p)
 		return nil
 	case err != nil, isSpecial(info), slices.ContainsFunc(above, isIt):
@@ -202,13 +187,13 @@ func (s *Script) add(ctx context.Context, p string, isNamed bool, above []fs.Fil
 	case !isNamed && slices.ContainsFunc(s.Own, isIt):
 		s.note(notSent+", because consort run itself reads or writes it; if the job needs it too, add it with --with", p)
 		return nil
-	case !isAncestor(p):
+	case !project.IsAncestor(p):
 		s.files[p] = &file{info: info, isNamed: isNamed || s.files[p] != nil && s.files[p].isNamed}
 	}
 	if !info.IsDir() {
 		return nil
 	}
-	if p != "." && !isNamed && (s.exists(p+"/.git") || isLink(s.local(p))) {
+	if p != "." && !isNamed && (s.exists(p+"/.git") || project.IsLink(s.local(p))) {
 		s.askGit(ctx, p)
 	}
 	return s.addContent(ctx, p, isNamed, append(above, info))
@@ -226,15 +211,15 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 	if err != nil {
 		return fmt.Errorf("%w; leave it out with --without", err)
 	}
-	isEmpty, isForRows := true, s.Sweep != "" && isWithin(s.relative(s.Results), dir)
+	isEmpty, isForRows := true, s.Sweep != "" && project.IsWithin(s.relative(s.Results), dir)
 	isInDataset := sync.OnceValue(func() bool { return s.isInDataset(dir) })
 	for _, e := range content {
 		p := path.Join(dir, e.Name())
-		if isAncestor(dir) {
+		if project.IsAncestor(dir) {
 			p = s.relative(p)
 		}
-		if job := delivery.UnfinishedJob(e.Name()); ids.ValidJob(job) && dir == "." {
-			s.Notef("Warning: only some files of job %s have been downloaded. Get the others with: consort run "+
+		if job := delivery.UnfinishedJob(e.Name()); (ids.ValidJob(job) || ids.ValidSweep(job)) && dir == "." {
+			s.Notef("Warning: only some files of %s have been downloaded. Get the others with: consort run "+
 				"--attach %[1]s", job)
 		}
 		why := s.whyLeftOut(p, e, isNamed)
@@ -282,14 +267,8 @@ func (s *Script) addIgnoredDir(p string) {
 }
 
 // isPackageMetadata reports whether a directory would hide the metadata of an installed package if it were empty.
-func isPackageMetadata(p string) bool { return ending(p) == ".egg-info" || ending(p) == ".dist-info" }
-
-// isEnvironment reports whether a local directory is a virtual or conda environment.
-func isEnvironment(dir string) bool {
-	return slices.ContainsFunc([]string{"pyvenv.cfg", "conda-meta"}, func(name string) bool {
-		_, err := os.Stat(filepath.Join(dir, name))
-		return err == nil
-	})
+func isPackageMetadata(p string) bool {
+	return project.Ending(p) == ".egg-info" || project.Ending(p) == ".dist-info"
 }
 
 // toolDirs hold the state of editors and other tools. Nobody misses them in a job.
@@ -300,9 +279,6 @@ var toolDirs = []string{
 // checkLinks looks for the ways in which the copy of a link's target differs from the link.
 func (s *Script) checkLinks(context.Context) error {
 	for _, p := range s.links {
-		if f := s.files[p]; f != nil && f.info.IsDir() {
-			s.Origin.HasLinkedDir = true
-		}
 		if target := s.Origin.Shown(delivery.WithoutLinks(s.local(p))); s.files[target] != nil {
 			s.note("Warning: the job gets a link and its target as separate copies, so changing one does not "+
 				"change the other", p+" and "+target)
@@ -312,7 +288,7 @@ func (s *Script) checkLinks(context.Context) error {
 }
 
 func (s *Script) isInDataset(dir string) bool {
-	for dir := range withFolders(dir) {
+	for dir := range project.WithFolders(dir) {
 		if delivery.IsDataset(func(name string) bool { return s.exists(dir + "/" + name) }) {
 			return true
 		}
@@ -343,11 +319,11 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	case p == ".", p == s.Image, s.isExcluded(p), filelist.IsDesktopFile(name), strings.HasPrefix(name, definition.ReservedDir),
 		slices.Contains(toolDirs, name), strings.HasPrefix(name, ".git"):
 		return noContent
-	case !isAncestor(p) && filelist.CheckPath(p[3*levelsUp(p):]) != nil:
+	case !project.IsAncestor(p) && filelist.CheckPath(p[3*project.LevelsUp(p):]) != nil:
 		return ofBadName
 	}
 	if s.Sweep != "" && e.IsDir() {
-		if of := ReadRowFolder(s.local(p)).Sweep; of == s.Sweep {
+		if of := receive.ReadRowFolder(s.local(p)).Sweep; of == s.Sweep {
 			return ofOwnRows
 		} else if of != "" && !isNamed {
 			return ofOtherRows
@@ -359,19 +335,19 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 	case e.IsDir() && s.exists(p+"/"+HomeMarker):
 		return ", because a job's home directory can contain credentials; if the job needs it, add it with --with"
 	case isNamed:
-	case s.Origin.isSkippedNotebook(p):
+	case s.Origin.IsSkippedNotebook(p):
 		return ", because a notebook changes whenever it is saved; if the job needs it, add it with --with"
 	case e.IsDir() && s.exists(p+"/"+SnapshotMarker):
 		return ", because it holds snapshots of a running job; if the job needs it, add it with --with"
 	case p == script.InputsDir:
 		return ", because Consort puts the results of other jobs in this directory; move your files elsewhere"
-	case e.IsDir() && isEnvironment(s.local(p)):
+	case e.IsDir() && project.IsEnvironment(s.local(p)):
 		return ", because it is a local conda or virtual environment"
 	case s.local(p) == s.Origin.Results && (s.ignored[p] || s.Sweep == "" && s.files[p] == nil && s.glob(p+"/*.py") == nil):
 		return ", because the results are saved there; if the job needs it, add it with --with"
 	case s.ignored[p] && (e.IsDir() || s.files[delivery.DatabaseOf(p)] == nil):
 		return ofGit
-	case s.Sweep != "" && (ending(p) == ".log" || p == "nohup.out") && path.Dir(p) == ".":
+	case s.Sweep != "" && (project.Ending(p) == ".log" || p == "nohup.out") && path.Dir(p) == ".":
 		return ", because a growing log file would count as a change to the sweep; if the job needs it, add it " +
 			"with --with"
 	}

@@ -9,23 +9,24 @@ import (
 	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 )
 
-// project is the working directory ~/study/work of a new user.
-type project struct {
+// testProject is the working directory ~/study/work of a new user.
+type testProject struct {
 	*testing.T
 	home, dir string
 	notes     string
 }
 
 // newProject makes the files of a project with shell commands.
-func newProject(t *testing.T, commands string) *project {
+func newProject(t *testing.T, commands string) *testProject {
 	home := delivery.WithoutLinks(t.TempDir())
 	t.Setenv("HOME", home) // git must not read the developer's own list of ignored files
 	t.Setenv("XDG_CONFIG_HOME", "")
 
-	p := &project{T: t, home: home, dir: home + "/study/work"}
+	p := &testProject{T: t, home: home, dir: home + "/study/work"}
 	if err := os.MkdirAll(p.dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +34,7 @@ func newProject(t *testing.T, commands string) *project {
 	return p
 }
 
-func (p *project) shell(commands string) {
+func (p *testProject) shell(commands string) {
 	p.Helper()
 	cmd := exec.Command("bash", "-ec", commands)
 	cmd.Dir = p.dir
@@ -43,7 +44,7 @@ func (p *project) shell(commands string) {
 }
 
 // read expands "~" in the words of a command, as a shell does. The default command is "true".
-func (p *project) read(c Command) (*Script, error) {
+func (p *testProject) read(c Command) (*Script, error) {
 	words := []string{"true"}
 	if c.Words != nil {
 		words = slices.Clone(c.Words)
@@ -61,7 +62,7 @@ func (p *project) read(c Command) (*Script, error) {
 	return Read(p.Context(), c)
 }
 
-func (p *project) mustRead(c Command) *Script {
+func (p *testProject) mustRead(c Command) *Script {
 	p.Helper()
 	s, err := p.read(c)
 	if err != nil {
@@ -160,8 +161,8 @@ func TestWhatIsSent(t *testing.T) {
 func sentPaths(s *Script) string {
 	var paths []string
 	for _, f := range s.Folder {
-		p := s.Origin.writtenPath(s.Origin.Here, path.Clean(f.Path))
-		if isAncestor(p) {
+		p := s.Origin.WrittenPath(s.Origin.Here, path.Clean(f.Path))
+		if project.IsAncestor(p) {
 			continue
 		}
 		if strings.HasSuffix(f.Path, "/") {

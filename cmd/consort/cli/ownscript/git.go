@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
 )
 
@@ -53,7 +55,7 @@ func repositoryOf(dir string) string {
 }
 
 // projectLevels returns Origin.ProjectLevels. A repository that has the home directory is no project.
-func (o *Origin) projectLevels() int {
+func projectLevels(o *receive.Origin) int {
 	top := repositoryOf(o.Here)
 	home, err := os.UserHomeDir()
 	if top == "" || err != nil {
@@ -62,18 +64,18 @@ func (o *Origin) projectLevels() int {
 	if below, err := filepath.Rel(top, delivery.WithoutLinks(home)); err == nil && filepath.IsLocal(below) {
 		return 0
 	}
-	return levelsUp(o.Shown(top))
+	return project.LevelsUp(o.Shown(top))
 }
 
 // ProjectOf returns the top of the project around a directory without links.
 func ProjectOf(dir string) string {
-	o := Origin{Here: dir}
-	return o.local(up(o.projectLevels()))
+	o := receive.Origin{Here: dir}
+	return o.Local(project.Up(projectLevels(&o)))
 }
 
 // SentByDefault returns a test for the names of the user's own files in dir: whether git lets a run from here upload them.
 func SentByDefault(ctx context.Context, here, dir string) func(name string) bool {
-	isBelow := isWithin(filepath.ToSlash(dir), filepath.ToSlash(here))
+	isBelow := project.IsWithin(filepath.ToSlash(dir), filepath.ToSlash(here))
 	which := []string{"--cached"}
 	if isBelow {
 		which = append(which, "--others", "--exclude-standard")

@@ -54,7 +54,7 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 		shown := s.Origin.Shown(local)
 		isRegular := strings.HasPrefix(staged[p], "H 100") && s.withoutLinks(shown) == filepath.Join(realTop, p)
 		if f := s.files[shown]; f != nil && isRegular {
-			if verdict := s.Origin.hashes.GitVerdict(local, f.info); verdict.Staged == basis+staged[p] {
+			if verdict := s.Origin.Hashes.GitVerdict(local, f.info); verdict.Staged == basis+staged[p] {
 				changed[p] = changed[p] || verdict.Differs
 				continue
 			}
@@ -69,7 +69,7 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 	}
 	for p, info := range hashed {
 		verdict := hashindex.GitVerdict{Staged: basis + staged[p], Differs: edited[p]}
-		s.Origin.hashes.SetGitVerdict(filepath.Join(top, p), info, verdict)
+		s.Origin.Hashes.SetGitVerdict(filepath.Join(top, p), info, verdict)
 	}
 	maps.Copy(changed, edited)
 	maps.DeleteFunc(changed, func(_ string, differs bool) bool { return !differs })

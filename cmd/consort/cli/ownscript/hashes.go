@@ -7,13 +7,12 @@ import (
 	"io/fs"
 	"os"
 
-	"consort/shared/delivery"
 	"consort/shared/filelist"
 )
 
 // hash fills in the content of a file, which is read only if it may have changed since an earlier command.
 func (s *Script) hash(ctx context.Context, f *file, local string) (err error) {
-	f.Content, err = s.Origin.hashes.Hash(ctx, local, f.info)
+	f.Content, err = s.Origin.Hashes.Hash(ctx, local, f.info)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		f.isUnread = true
@@ -30,8 +29,8 @@ func (s *Script) hashImage(ctx context.Context, local string) (sha256 string, si
 	if err != nil {
 		return "", 0, err
 	}
-	content, err := s.Origin.hashes.Hash(ctx, local, info)
-	s.Origin.hashes.Save()
+	content, err := s.Origin.Hashes.Hash(ctx, local, info)
+	s.Origin.Hashes.Save()
 	s.imageSHA256 = content.SHA256
 	return content.SHA256, info.Size(), err
 }
@@ -42,24 +41,6 @@ func (s *Script) ForgetHashes(files filelist.List) {
 	for _, e := range files {
 		hashes[e.SHA256] = true
 	}
-	s.Origin.hashes.Forget(hashes)
-	s.Origin.hashes.Save()
-}
-
-// rememberedHash returns the SHA-256 of an unchanged file, or "". A file is never replaced or removed on its word.
-func (o *Origin) rememberedHash(local string) string {
-	info, err := os.Stat(local)
-	if err != nil || o.hashes == nil {
-		return ""
-	}
-	content, _ := o.hashes.Lookup(local, info)
-	return content.SHA256
-}
-
-// hashOf is rememberedHash, but reads the file if necessary.
-func (o *Origin) hashOf(ctx context.Context, local string) string {
-	if sum := o.rememberedHash(local); sum != "" {
-		return sum
-	}
-	return delivery.Hash(ctx, local)
+	s.Origin.Hashes.Forget(hashes)
+	s.Origin.Hashes.Save()
 }

@@ -18,7 +18,7 @@ import (
 	"consort/shared/testenv"
 )
 
-func (p *project) check(err error) {
+func (p *testProject) check(err error) {
 	p.Helper()
 	if err != nil {
 		p.Fatal(err)
@@ -26,7 +26,7 @@ func (p *project) check(err error) {
 }
 
 // settle waits until the newest file is old enough for the index, and reports whether its stamp proves anything.
-func (p *project) settle(name string) bool {
+func (p *testProject) settle(name string) bool {
 	f, err := os.Open(p.dir + "/" + name)
 	p.check(err)
 	defer f.Close()
@@ -37,7 +37,7 @@ func (p *project) settle(name string) bool {
 	return ok
 }
 
-func (p *project) wantTrueHash(name string) {
+func (p *testProject) wantTrueHash(name string) {
 	p.Helper()
 	p.settle(name)
 	got := p.mustRead(Command{}).Origin.Sent[name]
@@ -46,7 +46,7 @@ func (p *project) wantTrueHash(name string) {
 	}
 }
 
-func (p *project) indexFile() string {
+func (p *testProject) indexFile() string {
 	p.Helper()
 	files, _ := filepath.Glob(p.home + "/state/hashes/*")
 	if len(files) != 1 {
@@ -56,7 +56,7 @@ func (p *project) indexFile() string {
 }
 
 // bytesRead counts what this process and its children read during some work.
-func (p *project) bytesRead(work func()) int {
+func (p *testProject) bytesRead(work func()) int {
 	count := func() (n int) {
 		text, err := os.ReadFile("/proc/self/io")
 		p.check(err)

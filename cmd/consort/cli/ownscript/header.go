@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/sbatch"
 )
 
@@ -71,7 +72,7 @@ func (s *Script) readHeader(context.Context) (err error) {
 		j.text = s.Text
 		j.isSpooled = true
 	case j.name != "":
-		j.text, err = readStart(s.local(s.relative(j.name)), MaxSource)
+		j.text, err = project.ReadStart(s.local(s.relative(j.name)), MaxSource)
 	}
 	if err != nil {
 		return err

@@ -3,13 +3,11 @@ package ownscript
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"consort/cmd/consort/cli/history"
-	"consort/shared/delivery"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/script"
 )
 
@@ -18,9 +16,9 @@ func OpenHistory(stateDir, dir string, paths ...string) (*history.Record, error)
 	record, err := history.Open(stateDir, paths...)
 	older := map[string]*history.Step{}
 	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) {
-		o := Origin{Here: above}
+		o := receive.Origin{Here: above}
 		_ = o.OpenProducts(stateDir) // "consort run" reports a damaged record
-		for local, made := range o.products.files() {
+		for local, made := range o.Products.Files() {
 			if _, isKnown := record.At(local); isKnown {
 				continue
 			}
@@ -49,8 +47,8 @@ func (s *Script) Inputs(ctx context.Context, more ...string) *history.Inputs {
 		in.Index = append(in.Index, s.local(script.ResultPath(s.Origin.Directory, stored)))
 	}
 
-	disk := history.NewDisk(s.Origin.hashes)
-	defer s.Origin.hashes.Save()
+	disk := history.NewDisk(s.Origin.Hashes)
+	defer s.Origin.Hashes.Save()
 	for _, p := range slices.Concat(more, s.dependencyFiles()) {
 		if content := disk.Content(ctx, s.local(p)); content.SHA256 != "" {
 			in.Files[s.local(p)] = history.Input{Content: content, Access: script.Read}
@@ -89,76 +87,4 @@ func (s *Script) dependencyFiles() (paths []string) {
 		}
 	}
 	return paths
-}
-
-// noteOutputs adds the files of a delivery to Origin.Step. results has the name of each file at the server.
-func (o *Origin) noteOutputs(d *delivery.Delivery, report delivery.Report, results map[*delivery.File]string, isWhole bool) {
-	if o.Step == nil || o.products == nil {
-		return
-	}
-	isInPlace := map[string]bool{}
-	for _, local := range slices.Concat(report[delivery.Written], report[delivery.Identical]) {
-		isInPlace[local] = true
-	}
-
-	o.products.mu.Lock()
-	defer o.products.mu.Unlock()
-	for _, f := range d.Files {
-		if !isInPlace[f.Path] && !isWhole {
-			continue
-		}
-		resolved := delivery.WithoutLinks(f.Path)
-		content := history.Content{SHA256: f.SHA256(), Size: f.Size}
-		o.Step.Add(resolved, history.Output{Content: content, Job: d.Job, Result: results[f]})
-
-		if !isInPlace[f.Path] { // the user's version was kept, so its time says nothing about this content
-			out := o.Step.Outputs[resolved]
-			out.Content = content
-			o.Step.Outputs[resolved] = out
-		}
-	}
-
-	for _, local := range slices.Concat(d.Removed, movedAway(d, report)) {
-		if _, err := os.Lstat(local); err != nil {
-			o.Step.Add(delivery.WithoutLinks(local), history.Output{Job: d.Job})
-		}
-	}
-}
-
-// movedAway returns the received files that may have left with the old version of a dataset. The report has only the
-// paths in the backup, so the names are compared.
-func movedAway(d *delivery.Delivery, report delivery.Report) (locals []string) {
-	if len(report[delivery.MovedAway]) == 0 {
-		return nil
-	}
-	isMoved := map[string]bool{}
-	for _, backup := range report[delivery.MovedAway] {
-		isMoved[filepath.Base(backup)] = true
-	}
-	for local := range d.Received {
-		if slices.ContainsFunc(strings.Split(local, string(filepath.Separator)), func(name string) bool { return isMoved[name] }) {
-			locals = append(locals, local)
-		}
-	}
-	return locals
-}
-
-// NoteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.
-func (o *Origin) NoteFetchedRow(ctx context.Context, dir, job string) {
-	row := ReadRowFolder(dir)
-	if row.Job != job || o.products == nil {
-		return
-	}
-
-	o.products.mu.Lock()
-	defer o.products.mu.Unlock()
-	for below, sum := range row.Files {
-		local := delivery.WithoutLinks(filepath.Join(dir, below))
-		if _, isNoted := o.Step.Outputs[local]; isNoted || !filepath.IsLocal(below) {
-			continue
-		}
-		if info, err := os.Stat(local); err == nil && o.hashOf(ctx, local) == sum {
-			o.Step.Add(local, history.Output{Content: history.ContentOf(info, sum), Job: job})
-		}
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -40,7 +41,7 @@ func (a *Account) SiteHere(options []sbatch.Option) (string, error) {
 
 	names := slices.DeleteFunc(a.candidates(), func(name string) bool { return !slices.Contains(a.Here, name) })
 	if len(names) > 1 {
-		return "", fmt.Errorf("several of your sites share this home directory; choose one with --site: %s", Some(names))
+		return "", fmt.Errorf("several of your sites share this home directory; choose one with --site: %s", project.Some(names))
 	}
 	return strings.Join(names, ""), nil
 }
@@ -117,7 +118,7 @@ func (s *Script) readSiteScript() error {
 func (s *Script) isNamedByWith(p string) bool {
 	return slices.ContainsFunc(s.With, func(typed string) bool {
 		found := s.glob(s.relative(config.ExpandHome(typed)))
-		return slices.ContainsFunc(found, func(named string) bool { return named == "." || isWithin(p, named) })
+		return slices.ContainsFunc(found, func(named string) bool { return named == "." || project.IsWithin(p, named) })
 	})
 }
 
@@ -279,7 +280,7 @@ func (s *Script) beginCommandInPlace() error {
 
 // beginWithText begins a command whose script is not among the job's files.
 func (s *Script) beginWithText(file string) error {
-	if ending(file) == ".ipynb" {
+	if project.Ending(file) == ".ipynb" {
 		return errors.New("a notebook cannot run in place directly; use this command instead: jupyter nbconvert " +
 			"--execute --to notebook FILE")
 	}
@@ -324,7 +325,7 @@ func (s *Script) spool(context.Context) error {
 // checkEdits refuses files of --with that would land outside the job's directory, and notes the private ones.
 func (s *Script) checkEdits(context.Context) error {
 	for _, p := range s.Origin.Named {
-		if levelsUp(p) > 0 {
+		if project.LevelsUp(p) > 0 {
 			return fmt.Errorf("--with %s: the file is uploaded to the same relative path in %s, so it must be "+
 				"inside the working directory",
 				p, s.Origin.InPlace)
@@ -333,7 +334,7 @@ func (s *Script) checkEdits(context.Context) error {
 
 	isClosed := func(p string) bool { return s.files[p] != nil && s.files[p].info.Mode()&0o077 == 0 }
 	for p := range s.files {
-		if slices.ContainsFunc(slices.Collect(withFolders(p)), isClosed) {
+		if slices.ContainsFunc(slices.Collect(project.WithFolders(p)), isClosed) {
 			s.inPlace.Private = append(s.inPlace.Private, p)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/filelist"
 	"consort/shared/script"
@@ -23,7 +24,7 @@ func (s *Script) hashFiles(ctx context.Context) error {
 		if f.info.IsDir() || f.SHA256 != "" {
 			continue
 		}
-		if content, ok := s.Origin.hashes.Lookup(s.local(p), f.info); ok {
+		if content, ok := s.Origin.Hashes.Lookup(s.local(p), f.info); ok {
 			f.Content = content
 			continue
 		}
@@ -82,8 +83,8 @@ func (s *Script) listFolder() {
 
 	for _, p := range s.oldestFirst() {
 		f := s.files[p]
-		if s.Origin.Sent[p] = f.SHA256; isCode(p, f.IsProgram) || p == s.main {
-			s.Origin.addCode(p)
+		if s.Origin.Sent[p] = f.SHA256; project.IsCode(p, f.IsProgram) || p == s.main {
+			s.Origin.AddCode(p)
 		}
 		if !f.isOfRow {
 			lacksMode := f.IsProgram && (runtime.GOOS == "windows" || p == s.main)

@@ -9,13 +9,6 @@ import (
 	"consort/shared/delivery"
 )
 
-// isDependencyList reports whether the search for dependencies reads a path, or would read it if it existed. Such a file
-// decides which code this machine builds, so a server must not write it.
-func (o *Origin) isDependencyList(p string) bool {
-	p = strings.ToLower(p)
-	return o.Lists[p] || lists.FoundFrom(p) != nil
-}
-
 // recordLists fills Origin.Lists. The lists that this command does not use count too, because the next one may.
 func (s *Script) recordLists() {
 	files := s.dependencies.project.All()

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/ownscript/lists"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 )
@@ -67,7 +68,7 @@ func (s *Script) reportLists(list *lists.List) {
 	case d.used.Source == lists.Current:
 		s.Notef("Dependencies: the active environment, %s.", lists.ActivePrefix())
 	case used != nil:
-		s.Notef("Dependencies: %s.", Some(used))
+		s.Notef("Dependencies: %s.", project.Some(used))
 	case s.whyNoList() != "":
 		advice = "The reason is that " + s.whyNoList() + ". To install dependencies as well, add --packages FILE."
 	case d.hasList: // a warning explains why the job lacks it
@@ -78,7 +79,7 @@ func (s *Script) reportLists(list *lists.List) {
 	}
 
 	if len(unused) > 0 {
-		s.Notef("Not used: %s. %s", Some(unused), advice)
+		s.Notef("Not used: %s. %s", project.Some(unused), advice)
 	}
 	isNewlyFound := used != nil && s.Packages == "" && d.fallback.File == ""
 	if isNewlyFound && s.mayUseLogin() {

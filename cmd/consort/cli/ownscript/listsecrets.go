@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/ownscript/lists"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/study"
 )
@@ -31,7 +32,7 @@ func (s *Script) warnOfKeys(context.Context) error {
 	if exposed != nil {
 		slices.Sort(exposed)
 		s.warnf("Warning: these files are uploaded, and seem to contain a password or key in a URL: %s. Move the "+
-			"credential to ~/.netrc, or add --without FILE.", Some(exposed))
+			"credential to ~/.netrc, or add --without FILE.", project.Some(exposed))
 	}
 	return nil
 }
@@ -95,5 +96,5 @@ func (s *Script) isIgnoredByGit(ctx context.Context, p string) bool {
 		return false
 	}
 	ignored, _ := listWithoutRepository(ctx, s.Origin.Here) // askGit reports a failure
-	return slices.ContainsFunc(ignored, func(entry string) bool { return isWithin(p, strings.TrimSuffix(entry, "/")) })
+	return slices.ContainsFunc(ignored, func(entry string) bool { return project.IsWithin(p, strings.TrimSuffix(entry, "/")) })
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition/starter"
 	"consort/shared/delivery"
 	"consort/shared/lazyregexp"
@@ -20,7 +21,7 @@ func (s *Script) addModules(ctx context.Context) error {
 		roots = append(roots, path.Dir(p))
 	}
 	if s.OnlyNamed { // the usual places that scripts add to sys.path
-		roots = append(roots, ".", path.Join(roots[0], ".."), s.Origin.top(), path.Join(s.Origin.top(), "src"))
+		roots = append(roots, ".", path.Join(roots[0], ".."), s.Origin.Top(), path.Join(s.Origin.Top(), "src"))
 	}
 
 	for _, p := range s.loadedFiles(roots) {
@@ -34,7 +35,7 @@ func (s *Script) addModules(ctx context.Context) error {
 		case s.isPrivateModule(ctx, p):
 			s.note(privateModule, p)
 			continue
-		case s.OnlyNamed && levelsUp(p) == 0:
+		case s.OnlyNamed && project.LevelsUp(p) == 0:
 			if err := s.addNamed(ctx, p); err != nil {
 				return err
 			}
@@ -60,10 +61,10 @@ func (s *Script) addOwnPackages(ctx context.Context) error {
 		return nil
 	}
 	for _, p := range s.loaded {
-		dir, project := s.packageOf(p)
+		dir, top := s.packageOf(p)
 		switch {
-		case project == "" || p != dir+"/__init__.py":
-		case levelsUp(dir) > 0:
+		case top == "" || p != dir+"/__init__.py":
+		case project.LevelsUp(dir) > 0:
 			s.skipped[dir] = ofUntracked // findExtras takes the tracked files
 		default:
 			s.askGit(ctx, dir)
@@ -76,15 +77,15 @@ func (s *Script) addOwnPackages(ctx context.Context) error {
 }
 
 // packageOf returns the top-level package of a module, and the directory whose manifest installs it, or "".
-func (s *Script) packageOf(module string) (dir, project string) {
-	for dir := range withFolders(path.Dir(module)) {
-		project := path.Dir(dir)
-		if path.Base(project) == "src" {
-			project = path.Dir(project)
+func (s *Script) packageOf(module string) (dir, top string) {
+	for dir := range project.WithFolders(path.Dir(module)) {
+		top := path.Dir(dir)
+		if path.Base(top) == "src" {
+			top = path.Dir(top)
 		}
-		hasManifest := slices.ContainsFunc(packageManifests, func(name string) bool { return s.isFile(project + "/" + name) })
+		hasManifest := slices.ContainsFunc(packageManifests, func(name string) bool { return s.isFile(top + "/" + name) })
 		if hasManifest && s.isFile(dir+"/__init__.py") {
-			return dir, project
+			return dir, top
 		}
 	}
 	return "", ""
@@ -92,7 +93,7 @@ func (s *Script) packageOf(module string) (dir, project string) {
 
 // contains is isWithin for a directory that can be above the working directory.
 func (s *Script) contains(dir, p string) bool {
-	return isWithin(p, dir) || isAncestor(dir) && levelsUp(p) <= levelsUp(dir)
+	return project.IsWithin(p, dir) || project.IsAncestor(dir) && project.LevelsUp(p) <= project.LevelsUp(dir)
 }
 
 // loadedFiles returns the modules that the script imports from some directories, directly or through other modules.
@@ -128,7 +129,7 @@ func (s *Script) loadedFiles(roots []string) (paths []string) {
 // otherScripts returns the further scripts that a step of a pipeline names.
 func (s *Script) otherScripts() (paths []string) {
 	for _, p := range s.Origin.Named {
-		if s.OnlyNamed && p != s.main && interpreters[ending(p)] != "" {
+		if s.OnlyNamed && p != s.main && project.Interpreters[project.Ending(p)] != "" {
 			paths = append(paths, p)
 		}
 	}
@@ -165,7 +166,7 @@ func (s *Script) sourcedBy(text string, roots []string) (paths []string) {
 		before := len(paths)
 		for _, root := range roots {
 			p := s.relative(path.Join(root, computedDir.ReplaceAllString(typed, "")))
-			if s.isFile(p) && (!isHidden(p) || s.files[p] != nil) {
+			if s.isFile(p) && (!project.IsHidden(p) || s.files[p] != nil) {
 				paths = append(paths, p)
 			}
 		}
@@ -177,6 +178,6 @@ func (s *Script) sourcedBy(text string, roots []string) (paths []string) {
 }
 
 func (s *Script) codeOf(p string) string {
-	text, _ := readStart(s.local(p), MaxSource) // the job reports a module that it lacks
+	text, _ := project.ReadStart(s.local(p), MaxSource) // the job reports a module that it lacks
 	return usertext.Decode(text)
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/lazyregexp"
 	"consort/shared/notebook"
 	"consort/shared/shellword"
@@ -30,17 +31,6 @@ func (s *Script) notebookRunner() string {
 		}
 	}
 	return escape(runner)
-}
-
-func (o *Origin) isSkippedNotebook(p string) bool { return o.SkipsNotebooks && ending(p) == ".ipynb" }
-
-// mayBeOpenNotebook reports whether a file could be the notebook that has started the job.
-func (o *Origin) mayBeOpenNotebook(local string) bool {
-	if !o.isSkippedNotebook(local) {
-		return false
-	}
-	_, err := os.Lstat(local)
-	return err == nil
 }
 
 // notPython matches a cell in another language, and the lines with shell commands or magics of IPython.
@@ -73,5 +63,5 @@ func (s *Script) readNotebook(typed string) ([]string, error) {
 
 	s.runsNotebook = true
 	s.Origin.NotebookDir = path.Dir(s.main)
-	return []string{interpreters[".py"], "-c", startRunner}, nil
+	return []string{project.Interpreters[".py"], "-c", startRunner}, nil
 }

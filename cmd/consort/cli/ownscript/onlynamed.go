@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 )
@@ -26,7 +27,7 @@ func (s *Script) addShellWords(ctx context.Context) error {
 
 	for _, word := range shellWord.FindAllStringSubmatch(s.Words[i+1], -1) {
 		p := s.relative(word[0])
-		if isAncestor(p) || isHidden(p) || !s.isWithinProject(p) {
+		if project.IsAncestor(p) || project.IsHidden(p) || !s.isWithinProject(p) {
 			continue
 		}
 		if !strings.ContainsAny(word[0], "/.") && !s.isFile(p) { // it may be prose, or the * of a product
@@ -55,7 +56,7 @@ func (s *Script) addOutputDirs(context.Context) error {
 	}
 
 	for _, p := range s.Origin.Named {
-		dirs := slices.Collect(withFolders(path.Dir(p)))
+		dirs := slices.Collect(project.WithFolders(path.Dir(p)))
 		isShellText := strings.ContainsAny(p, "<>|;&$*?") || slices.Contains(s.Words, "-c") && strings.Contains(p, " ")
 		if isShellText || filelist.CheckPath(s.stored(p)) != nil || slices.ContainsFunc(dirs, s.isFile) {
 			continue

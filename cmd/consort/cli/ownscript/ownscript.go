@@ -22,11 +22,9 @@ package ownscript
 
 import (
 	"context"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -34,6 +32,8 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/sbatch"
@@ -87,7 +87,7 @@ type Command struct {
 // Script is a Command with its files.
 type Script struct {
 	Command
-	Origin Origin
+	Origin receive.Origin
 	Folder script.Folder
 	Doubt  string // why the user must agree before anything is sent
 
@@ -165,7 +165,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s := &Script{
 		Command: c, files: map[string]*file{}, ignored: map[string]bool{}, visited: map[string]bool{},
 		used: map[string]bool{}, notes: map[string][]string{}, source: map[string][]byte{},
-		Origin: Origin{Here: here, Started: time.Now(), Fetch: c.Fetch, Sent: map[string]string{}, Code: map[string]bool{}},
+		Origin: receive.Origin{Here: here, Started: time.Now(), Fetch: c.Fetch, Sent: map[string]string{}, Code: map[string]bool{}},
 	}
 	s.skipped = map[string]string{}
 	s.extras = map[string]*file{}
@@ -176,9 +176,9 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s.Origin.IsRepeatable = c.IsRepeatable
 	s.Origin.CommandID = filelist.Hash([]byte(here + "\n" + s.Line()))[:16]
 	s.Origin.Results = s.local(s.relative(c.Results))
-	s.Origin.ProjectLevels = s.Origin.projectLevels()
-	s.Origin.hashes = hashindex.Open(c.StateDir, ProjectOf(here))
-	defer s.Origin.hashes.Save()
+	s.Origin.ProjectLevels = projectLevels(&s.Origin)
+	s.Origin.Hashes = hashindex.Open(c.StateDir, ProjectOf(here))
+	defer s.Origin.Hashes.Save()
 
 	err = runSteps(ctx, s.checkProject, s.openProducts, s.checkImage, s.readSiteColumns,
 		s.readHeader, s.readOwnOptions, s.readPlace, s.readVariables, s.readArray, s.readExports)
@@ -201,7 +201,6 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	if err := s.checkParts(); err != nil {
 		return nil, err
 	}
-	s.Origin.LacksData = s.Origin.LacksData || s.OnlyNamed || len(s.used) > 0
 	s.report()
 	return s, nil
 }
@@ -238,28 +237,14 @@ func (s *Script) relative(typed string) string {
 	return filepath.ToSlash(p)
 }
 
-func (s *Script) local(p string) string { return s.Origin.local(p) }
+func (s *Script) local(p string) string { return s.Origin.Local(p) }
 
-func (s *Script) stored(p string) string { return s.Origin.stored(p) }
+func (s *Script) stored(p string) string { return s.Origin.Stored(p) }
 
 func (s *Script) exists(p string) bool {
 	_, err := os.Stat(s.local(p))
 	return err == nil
 }
-
-// levelsUp counts the ".." of a path.
-func levelsUp(p string) (n int) {
-	for p += "/"; strings.HasPrefix(p, "../"); p = p[3:] {
-		n++
-	}
-	return n
-}
-
-// isWithin reports whether a path is a folder or is in it.
-func isWithin(p, folder string) bool { return p == folder || strings.HasPrefix(p, folder+"/") }
-
-// isAncestor reports whether a path is the current folder or contains it.
-func isAncestor(p string) bool { return p == "." || path.Base(p) == ".." }
 
 // Topics about inputs that the job probably lacks. They are printed even with --quiet.
 const (
@@ -284,15 +269,15 @@ func (s *Script) report() {
 	for _, topic := range slices.Sorted(maps.Keys(s.notes)) {
 		paths := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(s.notes[topic]))), func(p string) bool {
 			isNamed := s.files[p] != nil && s.files[p].isNamed
-			isReadHere := isHidden(p) && s.Origin.isDependencyList(p)
+			isReadHere := project.IsHidden(p) && s.Origin.IsDependencyList(p)
 			return strings.HasPrefix(topic, notSent) && (isNamed || isReadHere)
 		})
 		switch {
 		case len(paths) == 0:
 		case slices.Contains([]string{privateModule, editedProduct, unknownSource, ofCluster}, topic):
-			s.warnf("%s: %s", topic, Some(paths))
+			s.warnf("%s: %s", topic, project.Some(paths))
 		default:
-			s.Notef("%s: %s", topic, Some(paths))
+			s.Notef("%s: %s", topic, project.Some(paths))
 		}
 	}
 	for _, pattern := range s.Without {
@@ -302,12 +287,9 @@ func (s *Script) report() {
 	}
 }
 
-// Some lists the first paths for a message of one line.
-func Some(paths []string) string {
-	const most = 8
-	text := strings.ReplaceAll(strings.Join(paths[:min(len(paths), most)], ", "), "\n", `\n`)
-	if len(paths) > most {
-		text += fmt.Sprintf(" and %d more", len(paths)-most)
+func (s *Script) openProducts(context.Context) error {
+	if err := s.Origin.OpenProducts(s.StateDir); err != nil {
+		s.Notef("Warning: %v", err)
 	}
-	return text
+	return nil
 }

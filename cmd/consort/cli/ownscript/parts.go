@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
 	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
@@ -41,8 +43,8 @@ func (s *Script) checkParts() error {
 func (s *Script) readCheckpoints(context.Context) error {
 	for _, typed := range s.Parts.Patterns {
 		p := s.relative(typed)
-		isAboveHere := p != "." && isAncestor(p)
-		if typed == "" || isAboveHere || levelsUp(p) > max(s.Origin.ProjectLevels, levelsUp(typed)) {
+		isAboveHere := p != "." && project.IsAncestor(p)
+		if typed == "" || isAboveHere || project.LevelsUp(p) > max(s.Origin.ProjectLevels, project.LevelsUp(typed)) {
 			return fmt.Errorf("--checkpoint %s must name files that the script writes, relative to the working directory",
 				shellword.Quote(typed))
 		}
@@ -73,10 +75,10 @@ var escapePattern = strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]")
 
 // checkpointTable returns the table [checkpoint], whose patterns match stored paths.
 func (s *Script) checkpointTable() table {
-	literal := Origin{Directory: escapePattern.Replace(s.Origin.Directory)}
+	literal := receive.Origin{Directory: escapePattern.Replace(s.Origin.Directory)}
 	var patterns []string
 	for _, p := range s.Origin.Checkpoints {
-		patterns = append(patterns, literal.stored(p))
+		patterns = append(patterns, literal.Stored(p))
 	}
 	slices.Sort(patterns)
 

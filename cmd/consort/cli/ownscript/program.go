@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"regexp"
@@ -15,6 +14,7 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/ownscript/lists"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 	"consort/shared/definition/starter"
 	"consort/shared/filelist"
@@ -23,30 +23,8 @@ import (
 	"consort/shared/usertext"
 )
 
-// interpreters are for scripts without "#!", by their endings.
-var interpreters = map[string]string{
-	".py": "python3", ".sh": "bash", ".bash": "bash", ".csh": "csh", ".r": "Rscript", ".jl": "julia", ".pl": "perl",
-}
-
-func ending(p string) string { return strings.ToLower(path.Ext(p)) }
-
-var sourceEndings = []string{".c", ".h", ".cc", ".cpp", ".f", ".f90", ".pyx", ".awk", ".m", ".pro", ".mk", ".smk"}
-
-func isCode(p string, isProgram bool) bool {
-	return interpreters[ending(p)] != "" || slices.Contains(sourceEndings, ending(p)) || isModule(p) || isSetup(p) || isProgram
-}
-
 // MaxSource is the size up to which a file is kept as source.
 const MaxSource = 1 << 20
-
-func readStart(local string, most int64) ([]byte, error) {
-	f, err := os.Open(local)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, most))
-}
 
 func (s *Script) isFile(typed string) bool {
 	info, err := os.Stat(s.local(s.relative(typed)))
@@ -64,7 +42,7 @@ func (s *Script) typedScript() string {
 		return typed
 	}
 
-	i := slices.IndexFunc(s.Words, func(word string) bool { return interpreters[ending(word)] != "" && s.isFile(word) })
+	i := slices.IndexFunc(s.Words, func(word string) bool { return project.Interpreters[project.Ending(word)] != "" && s.isFile(word) })
 	isInterpreted := isInterpreter.MatchString(typed) || typed == "env" && slices.ContainsFunc(s.Words, isInterpreter.MatchString)
 	if i < 0 && isInterpreted && !slices.Contains(s.Words, "-c") && !slices.Contains(s.Words, "-m") {
 		i = slices.IndexFunc(s.Words, s.isFile)
@@ -89,7 +67,7 @@ func (s *Script) findProgram(ctx context.Context) error {
 			return errors.New("consort run submits the job itself; leave out the word sbatch, or use: consort sbatch")
 		}
 		if s.argv = []string{escape(append(found, typed)[0])}; typed == "python" {
-			s.argv[0] = interpreters[".py"]
+			s.argv[0] = project.Interpreters[".py"]
 		}
 		launcher, _ := lists.ParseLauncher(s.Words) // findDependencies reports a failure
 		isExpected := found != nil || launcher.Tool != "" || s.IsJobScript
@@ -109,7 +87,7 @@ func (s *Script) findProgram(ctx context.Context) error {
 		}
 	}
 	for _, p := range append(s.modules(text), s.main) {
-		if p == s.main || levelsUp(p) > 0 && !s.isExcluded(p) {
+		if p == s.main || project.LevelsUp(p) > 0 && !s.isExcluded(p) {
 			if err := s.addNamed(ctx, p); err != nil {
 				return err
 			}
@@ -146,12 +124,12 @@ func (s *Script) interpreterOf(file string, text []byte) ([]string, error) {
 			words = slices.DeleteFunc(words[1:], func(word string) bool { return word == "-S" })
 		}
 		if isPython.MatchString(strings.Join(words, " ")) || len(words) == 0 {
-			words = []string{interpreters[".py"]}
+			words = []string{project.Interpreters[".py"]}
 		}
 		words[0] = path.Base(words[0])
-	case interpreters[ending(file)] != "":
-		words = []string{interpreters[ending(file)]}
-	case ending(file) == ".ipynb":
+	case project.Interpreters[project.Ending(file)] != "":
+		words = []string{project.Interpreters[project.Ending(file)]}
+	case project.Ending(file) == ".ipynb":
 		return s.readNotebook(file)
 	default:
 		return nil, fmt.Errorf(`%s has no "#!" line and no known extension; name its interpreter, as in: consort `+
@@ -168,7 +146,7 @@ func (s *Script) chooseInterpreter(typed string, text []byte) error {
 	}
 
 	file := s.main
-	if levelsUp(file) == 0 && (words == nil || strings.HasPrefix(typed, "./") || strings.HasPrefix(file, "-")) {
+	if project.LevelsUp(file) == 0 && (words == nil || strings.HasPrefix(typed, "./") || strings.HasPrefix(file, "-")) {
 		file = "./" + file
 	}
 	if leavesFolder(typed) && file != typed {
@@ -211,8 +189,8 @@ func (s *Script) readSource() error {
 			return err
 		}
 	}
-	for _, p := range s.sortedPaths(func(p string, f *file) bool { return isCode(p, f.IsProgram) }) {
-		if s.extras[p] != nil && s.Origin.isDependencyList(p) { // it can have the password of an index
+	for _, p := range s.sortedPaths(func(p string, f *file) bool { return project.IsCode(p, f.IsProgram) }) {
+		if s.extras[p] != nil && s.Origin.IsDependencyList(p) { // it can have the password of an index
 			continue
 		}
 		if s.isMentioned(p) {
@@ -223,10 +201,10 @@ func (s *Script) readSource() error {
 	}
 	for _, text := range s.source {
 		for _, m := range sourced.FindAllSubmatch(text, -1) {
-			s.Origin.addCode(path.Clean(string(m[1])))
+			s.Origin.AddCode(path.Clean(string(m[1])))
 		}
 		for _, m := range pathAbove.FindAllSubmatch(text, -1) {
-			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.isNamed(p) && s.exists(p) {
+			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.IsNamed(p) && s.exists(p) {
 				s.note("Warning: the script mentions these paths above the working directory, which are uploaded "+
 					"only with --with", p)
 			}

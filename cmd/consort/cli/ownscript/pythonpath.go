@@ -5,13 +5,14 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 )
 
 const pythonPathName = "PYTHONPATH"
 
 func (s *Script) isWithinProject(p string) bool {
-	return !filepath.IsAbs(p) && levelsUp(p) <= s.Origin.ProjectLevels
+	return !filepath.IsAbs(p) && project.LevelsUp(p) <= s.Origin.ProjectLevels
 }
 
 func (s *Script) setPythonPath(list string, isForSite bool) {
@@ -41,7 +42,7 @@ func (s *Script) splitPythonPath(list string, isForSite bool) (entries []string)
 	}
 
 	if outside != nil {
-		s.Notef("These PYTHONPATH entries are outside the project, so the job does not get them: %s", Some(outside))
+		s.Notef("These PYTHONPATH entries are outside the project, so the job does not get them: %s", project.Some(outside))
 	}
 	return entries
 }
@@ -55,9 +56,9 @@ func (s *Script) jobPythonPath() (entries []string) {
 
 	for _, p := range slices.Concat(s.pythonPath, listed, s.editablePaths) {
 		if s.isFile(p) { // a zip file
-			s.Origin.addCode(p)
+			s.Origin.AddCode(p)
 		} else {
-			s.Origin.addCode(path.Join(p, "sitecustomize.py")) // Python would run this module at each start
+			s.Origin.AddCode(path.Join(p, "sitecustomize.py")) // Python would run this module at each start
 		}
 	}
 

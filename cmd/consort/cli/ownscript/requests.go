@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/script"
@@ -28,14 +28,6 @@ func (s *Script) rowPaths() map[string]string {
 		}
 	}
 	return paths
-}
-
-// withFolders yields a path and the folders in which it is.
-func withFolders(p string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for ; !isAncestor(p) && p != path.Dir(p) && yield(p); p = path.Dir(p) {
-		}
-	}
 }
 
 // addRows adds the files of rows. Other rows do not get them, unless the command also names them.
@@ -55,7 +47,7 @@ func (s *Script) addRows(ctx context.Context) error {
 		}
 	}
 	for p, f := range s.files {
-		for above := range withFolders(p) {
+		for above := range project.WithFolders(p) {
 			if f.isOfRow = (f.isOfRow || isOfRow[above]) && !isForAll[above]; isForAll[above] {
 				break
 			}
@@ -74,7 +66,7 @@ func (s *Script) RowFiles() map[string]userapi.SweepFile {
 		files[cell[1:]] = userapi.SweepFile{Members: members[p]}
 	}
 	for p := range s.files {
-		for above := range withFolders(p) {
+		for above := range project.WithFolders(p) {
 			if members[above] != nil {
 				e := s.entry(p)
 				members[above][e.Path] = userapi.SweepFile{SHA256: e.SHA256, Size: e.Size}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
@@ -179,7 +180,7 @@ func (r *Rows) AddTable(t *userapi.RowsTable, arguments []string) error {
 		columns, t.Columns[i] = append(columns, c), script.Field(name)
 	}
 	if r.Table = t; columns == nil {
-		return fmt.Errorf("no argument refers to a column; write {NAME} in an argument, where NAME is one of: %s", Some(t.Columns))
+		return fmt.Errorf("no argument refers to a column; write {NAME} in an argument, where NAME is one of: %s", project.Some(t.Columns))
 	}
 	return r.addAxis(len(t.Rows), columns...)
 }

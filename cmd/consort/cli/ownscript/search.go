@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 )
@@ -65,7 +67,7 @@ func (s *Script) findExtras(ctx context.Context) error {
 
 	var ancestors []fs.FileInfo
 	for level := range s.Origin.ProjectLevels + 1 {
-		info, err := os.Stat(s.local(up(level)))
+		info, err := os.Stat(s.local(project.Up(level)))
 		if err != nil {
 			return err
 		}
@@ -77,7 +79,7 @@ func (s *Script) findExtras(ctx context.Context) error {
 		w.noteLacking(s.skipped[p], w.visit(p, resolved, ancestors))
 	}
 	for level := 1; level <= s.Origin.ProjectLevels && !s.OnlyNamed; level++ {
-		w.noteLacking(ofUntracked, w.visitEntries(up(level), s.local(up(level)), ancestors))
+		w.noteLacking(ofUntracked, w.visitEntries(project.Up(level), s.local(project.Up(level)), ancestors))
 	}
 
 	for _, e := range w.found {
@@ -98,14 +100,14 @@ func (s *Script) newSearch(ctx context.Context) *search {
 		w.code = append(w.code, "\n"+s.codeOf(p)...)
 	}
 
-	for local := range s.Origin.products.files() {
+	for local := range s.Origin.Products.Files() {
 		w.promise(local)
 	}
 	if s.Origin.ProjectLevels == 0 {
 		return w
 	}
 
-	top := s.local(s.Origin.top())
+	top := s.local(s.Origin.Top())
 	tracked, err := listFiles(ctx, top, nil, "--cached", "--recurse-submodules")
 	if err != nil {
 		s.Notef("Warning: git could not list the files that it tracks (%v), so no files above the working "+
@@ -128,7 +130,6 @@ func (w *search) promise(local string) {
 func (w *search) noteLacking(why string, result searched) {
 	for _, p := range result.lacking {
 		w.note(notSent+why, p)
-		w.Origin.LacksData = true
 	}
 }
 
@@ -157,14 +158,14 @@ func (w *search) visit(p, resolved string, above []fs.FileInfo) searched {
 	if isSpecial(info) || !w.belongs(f, resolved) {
 		return searched{lacking: []string{p}}
 	}
-	w.found = append(w.found, foundExtra{p, f, isLink(w.local(p))})
+	w.found = append(w.found, foundExtra{p, f, project.IsLink(w.local(p))})
 	return searched{hasFiles: true}
 }
 
 // belongs reports whether git tracks a file, or one of the user's jobs has produced it as it is.
 func (w *search) belongs(f *file, resolved string) bool {
 	if w.tracked[gitName(resolved)] {
-		return !isHiddenOutput(w.Origin.Shown(resolved)) // behind a link
+		return !project.IsHiddenOutput(w.Origin.Shown(resolved)) // behind a link
 	}
 	if database := delivery.DatabaseOf(resolved); delivery.IsLocalDatabase(database) { // a journal can have its newest rows
 		info, err := os.Stat(database)
@@ -173,7 +174,7 @@ func (w *search) belongs(f *file, resolved string) bool {
 		}
 	}
 
-	made, isKnown := w.Origin.products.files()[resolved]
+	made, isKnown := w.Origin.Products.Files()[resolved]
 	switch {
 	case !isKnown:
 		return false
@@ -194,7 +195,6 @@ func (w *search) belongs(f *file, resolved string) bool {
 func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 	if w.isUnwantedRow(p) {
 		w.note(notSent+ofOtherRows, path.Dir(p))
-		w.Origin.LacksData = true
 		return searched{}
 	}
 
@@ -227,7 +227,7 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 
 	getsRows := w.Sweep != "" && w.local(p) == w.Origin.Results
 	if result.hasFiles || !getsRows {
-		w.found = append(w.found, foundExtra{p, &file{info: above[len(above)-1]}, result.hasFiles && isLink(w.local(p))})
+		w.found = append(w.found, foundExtra{p, &file{info: above[len(above)-1]}, result.hasFiles && project.IsLink(w.local(p))})
 	}
 	if !result.hasFiles && result.lacking != nil {
 		return allLacking
@@ -241,7 +241,7 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 // not mention the earlier one would copy all its rows for each own row, and would count their removal as an edit.
 func (w *search) isUnwantedRow(p string) bool {
 	const schemeEnd = "___" // "://" in the name of a row
-	if ReadRowFolder(w.local(p)).Sweep == "" {
+	if receive.ReadRowFolder(w.local(p)).Sweep == "" {
 		return false
 	}
 	if strings.Contains(path.Base(p), schemeEnd) {
@@ -293,7 +293,7 @@ func (w *search) visitEntries(dir, resolved string, above []fs.FileInfo) (all se
 
 // isCandidate applies the rules of the working directory, such as --without and the one for hidden files.
 func (w *search) isCandidate(p, resolved string, e fs.DirEntry) bool {
-	if isWithin(filepath.ToSlash(w.Origin.Here), filepath.ToSlash(resolved)) {
+	if project.IsWithin(filepath.ToSlash(w.Origin.Here), filepath.ToSlash(resolved)) {
 		return false
 	}
 	why := w.whyLeftOut(p, e, false)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -57,7 +58,7 @@ func (a *Account) Bind(what string) error {
 	case len(names) == 0:
 		return fmt.Errorf("%s needs a site of your own, but --site does not name one", what)
 	case len(names) > 1:
-		return fmt.Errorf("%s needs a single site; choose one with --site: %s", what, Some(names))
+		return fmt.Errorf("%s needs a single site; choose one with --site: %s", what, project.Some(names))
 	default:
 		a.Name = names[0]
 		return nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/script"
@@ -18,10 +19,10 @@ import (
 
 // Places returns the project, and the directories outside it from which files are uploaded.
 func (s *Script) Places() []string {
-	project := ProjectOf(s.Origin.Here)
-	places := map[string]bool{project: true}
+	top := ProjectOf(s.Origin.Here)
+	places := map[string]bool{top: true}
 	for p := range s.files {
-		if resolved := s.withoutLinks(p); !history.IsWithin(resolved, project) {
+		if resolved := s.withoutLinks(p); !history.IsWithin(resolved, top) {
 			places[filepath.Dir(resolved)] = true
 		}
 	}
@@ -64,13 +65,13 @@ func (s *Script) resolve(local string) string {
 // Sources says where the uploaded files come from. Call it when the files are final, and Origin.Federation is set.
 func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.ScriptSources {
 	sources := userapi.ScriptSources{Rows: s.RowFiles()}
-	project := ProjectOf(s.Origin.Here)
+	top := ProjectOf(s.Origin.Here)
 	s.received = make(map[string]history.Input, len(s.files))
 	var own, doubtful []string
 	for p, e := range s.uploaded() {
 		input := s.inputOf(p, e)
 		produced := userapi.ProducedFile{Path: e.Path, SHA256: e.SHA256}
-		makers := record.Makers(project, s.withoutLinks(p), input.Content)
+		makers := record.Makers(top, s.withoutLinks(p), input.Content)
 		switch len(makers) {
 		case 0:
 			own = append(own, p)
@@ -91,7 +92,7 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 
 	if doubtful != nil {
 		s.Notef("Warning: several jobs have produced files identical to these, so the provenance cannot say which "+
-			"job they come from: %s", Some(doubtful))
+			"job they come from: %s", project.Some(doubtful))
 	}
 	sources.Git = s.gitState(ctx, own)
 	return sources
@@ -102,7 +103,7 @@ func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 	f := cmp.Or(s.files[p], new(file))
 	input := history.Input{
 		Content: history.Content{SHA256: e.SHA256, Size: e.Size},
-		IsData:  p != s.main && !isCode(p, f.IsProgram),
+		IsData:  p != s.main && !project.IsCode(p, f.IsProgram),
 		IsOfRow: f.isOfRow || f.isOfNewRow,
 	}
 	if f.SHA256 == e.SHA256 {
@@ -128,7 +129,7 @@ func (s *Script) uploaded() iter.Seq2[string, filelist.Entry] {
 
 	return func(yield func(string, filelist.Entry) bool) {
 		for _, stored := range slices.Sorted(maps.Keys(all)) {
-			if !filelist.IsFolder(stored) && !yield(s.Origin.writtenPath(s.Origin.Here, stored), all[stored]) {
+			if !filelist.IsFolder(stored) && !yield(s.Origin.WrittenPath(s.Origin.Here, stored), all[stored]) {
 				return
 			}
 		}

@@ -56,7 +56,7 @@ func TestLinksFromOlderRecord(t *testing.T) {
 	s := p.mustRead(Command{})
 	text := fmt.Sprintf(`{"files": {%q: {"sha256": %q, "size": 4, "federation": "ours", "job": "j1"}}}`,
 		p.dir+"/out", filelist.Hash([]byte("made")))
-	if err := os.WriteFile(s.Origin.products.file, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(p.home+"/state/produced/"+filelist.Hash([]byte(p.dir))[:32]+".json", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	record, err := OpenHistory(s.StateDir, p.dir, s.Places()...)

@@ -3,6 +3,9 @@ package ownscript
 import (
 	"context"
 	"slices"
+
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
 )
 
 // This file decides which outputs of earlier jobs are no inputs of this one. A checkpoint cannot be told from an input
@@ -29,7 +32,7 @@ func (s *Script) identifyMain(context.Context) error {
 
 func (s *Script) firstScriptInText() string {
 	for _, word := range shellWord.FindAllStringSubmatch(s.Line(), -1) {
-		if interpreters[ending(word[0])] != "" && s.isFile(word[0]) {
+		if project.Interpreters[project.Ending(word[0])] != "" && s.isFile(word[0]) {
 			return s.relative(word[0])
 		}
 	}
@@ -41,7 +44,7 @@ func (s *Script) isVariation() bool { return s.Sweep != "" || s.Origin.Results !
 
 // isKeptBack reports whether an output would make a variation resume from a trial run, or would keep a repeated command
 // from finding its job.
-func (w *search) isKeptBack(made product) bool {
+func (w *search) isKeptBack(made receive.Product) bool {
 	if w.isVariation() && made.Main != "" && made.Main == w.Origin.Main {
 		return true
 	}
@@ -49,7 +52,8 @@ func (w *search) isKeptBack(made product) bool {
 		return false
 	}
 
-	first, hasRun := w.Origin.products.known.FirstRuns[w.Origin.CommandID]
+	first := w.Origin.Products.FirstRun(w.Origin.CommandID)
+	hasRun := !first.IsZero()
 	isOfLaterStep := hasRun && made.Since.After(first) && !w.suppliers[made.Main]
 	return isOfLaterStep || made.Command == w.Origin.CommandID
 }
@@ -62,16 +66,16 @@ func (s *Script) trialOutputs() map[string]bool {
 		if f.info.IsDir() {
 			continue
 		}
-		made := s.Origin.products.files()[s.local(p)]
+		made := s.Origin.Products.Files()[s.local(p)]
 		isOwn := made.Main != "" && made.Main == s.Origin.Main && made.SHA256 == f.SHA256
-		for part := range withFolders(p) {
+		for part := range project.WithFolders(p) {
 			soFar, isSeen := isOutput[part]
 			isOutput[part] = isOwn && (soFar || !isSeen)
 		}
 	}
 	for p := range s.files {
 		if _, hasFiles := isOutput[p]; !hasFiles { // settleCheckpoints may have emptied this directory
-			isOutput[p] = s.Origin.isCheckpoint(p)
+			isOutput[p] = s.Origin.IsCheckpoint(p)
 		}
 	}
 	return isOutput
@@ -80,9 +84,9 @@ func (s *Script) trialOutputs() map[string]bool {
 // findSuppliers returns the other scripts that had outputs before a repeatable command first ran. They are earlier steps.
 func (s *Script) findSuppliers() map[string]bool {
 	suppliers := map[string]bool{}
-	for _, made := range s.Origin.products.files() {
+	for _, made := range s.Origin.Products.Files() {
 		isOther := made.Main != "" && made.Main != s.Origin.Main
-		if isOther && made.Since.Before(s.Origin.products.known.FirstRuns[s.Origin.CommandID]) {
+		if isOther && made.Since.Before(s.Origin.Products.FirstRun(s.Origin.CommandID)) {
 			suppliers[made.Main] = true
 		}
 	}
@@ -103,32 +107,29 @@ func (s *Script) ReportProducts() {
 	case added == nil:
 	case s.isVariation():
 		s.warnf("Besides the other files of the project, each job starts with these outputs of earlier jobs; if "+
-			"one of them is a checkpoint from which the jobs should not resume, leave it out with --without: %s", Some(added))
+			"one of them is a checkpoint from which the jobs should not resume, leave it out with --without: %s", project.Some(added))
 	default:
-		s.Notef("Also included, because earlier jobs have produced these files: %s", Some(added))
+		s.Notef("Also included, because earlier jobs have produced these files: %s", project.Some(added))
 	}
 	if s.keptBack != nil {
 		s.warnf("Warning: these files are left out, because this script or a later step produced them; add them "+
 			"with --with if the job needs them: %s",
-			Some(s.keptBack))
+			project.Some(s.keptBack))
 	}
 }
 
 // reportOutdated warns of uploaded code whose newer version was withheld.
 func (s *Script) reportOutdated(context.Context) error {
-	if s.Origin.products == nil {
-		return nil
-	}
-	byJob := map[string][]Withheld{}
-	for local, old := range s.Origin.products.known.Outdated {
+	byJob := map[string][]receive.Withheld{}
+	for local, old := range s.Origin.Products.Outdated() {
 		p := s.Origin.Shown(local)
 		if f := s.files[p]; f != nil && f.SHA256 == old.SHA256 {
-			byJob[old.Job] = append(byJob[old.Job], Withheld{Path: old.Path})
+			byJob[old.Job] = append(byJob[old.Job], receive.Withheld{Path: old.Path})
 		}
 	}
 	for job, files := range byJob {
 		s.warnf("Warning: this job gets old versions of code that job %s has rebuilt, because the rebuilt files "+
-			"were not downloaded. Download the new versions with: consort run --attach %[1]s %s", job, FetchOptions(files))
+			"were not downloaded. Download the new versions with: consort run --attach %[1]s %s", job, receive.FetchOptions(files))
 	}
 	return nil
 }

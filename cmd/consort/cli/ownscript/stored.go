@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 	"consort/shared/script"
 )
@@ -101,7 +102,7 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []strin
 	}
 	if changed != nil {
 		s.warnf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
-			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), Some(changed))
+			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(changed))
 	}
 
 	for _, p := range slices.Concat(added, changed) {
@@ -110,7 +111,7 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []strin
 	s.tooNew = added
 	if s.Folder = earlier; added != nil {
 		s.warnf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
-			s.RerunFlag(), Some(slices.Sorted(slices.Values(added))))
+			s.RerunFlag(), project.Some(slices.Sorted(slices.Values(added))))
 	}
 	return nil
 }
@@ -129,25 +130,25 @@ func (s *Script) mayKeepStored(p string, allCode func() []byte) bool {
 	if !s.IsEarlierOwn || s.source[p] != nil {
 		return false
 	}
-	if s.files[p] == nil && (s.isExcluded(p) || s.Origin.isSkippedNotebook(p)) {
+	if s.files[p] == nil && (s.isExcluded(p) || s.Origin.IsSkippedNotebook(p)) {
 		return true
 	}
 
-	isExtra := s.extras[p] != nil || s.files[p] == nil && levelsUp(p) > 0
-	for part := range withFolders(p) {
+	isExtra := s.extras[p] != nil || s.files[p] == nil && project.LevelsUp(p) > 0
+	for part := range project.WithFolders(p) {
 		if s.isMentioned(part) || hasWord([]byte(s.Line()), path.Base(part)) {
 			return false
 		}
 		isExtra = isExtra || s.skipped[part] != ""
 	}
-	return isExtra && !isCode(p, false) && !hasWord(allCode(), path.Base(p))
+	return isExtra && !project.IsCode(p, false) && !hasWord(allCode(), path.Base(p))
 }
 
 // allCode joins the uploaded code. A Makefile above the working directory usually builds the paper, and does not count.
 func (s *Script) allCode() (text []byte) {
 	for p, f := range s.files {
-		isOfOthers := isSetup(p) && levelsUp(p) > 0
-		if isCode(p, f.IsProgram) && !isOfOthers {
+		isOfOthers := project.IsSetup(p) && project.LevelsUp(p) > 0
+		if project.IsCode(p, f.IsProgram) && !isOfOthers {
 			text = append(text, "\n"+s.codeOf(p)...)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
 )
 
@@ -39,7 +40,7 @@ func (s *Script) LeaveOutVanished() (bool, error) {
 	}
 	s.listFolder()
 	slices.Sort(vanished)
-	s.Notef("%s: %s", notSent+ofVanished, Some(vanished))
+	s.Notef("%s: %s", notSent+ofVanished, project.Some(vanished))
 	return true, nil
 }
 

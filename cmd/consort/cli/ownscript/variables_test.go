@@ -18,7 +18,7 @@ func withVariables(c Command, variables map[string]string) Command {
 	return c
 }
 
-func (p *project) bundleWith(c Command, variables map[string]string, change func(*Script)) *definition.Bundle {
+func (p *testProject) bundleWith(c Command, variables map[string]string, change func(*Script)) *definition.Bundle {
 	p.Helper()
 	s, err := p.read(withVariables(c, variables))
 	if err != nil {

@@ -44,7 +44,7 @@ type Export struct {
 	landmarks    map[string][]landmark // by job
 	leftOutCodes tally
 
-	projects       map[string]*project // by name@version
+	projects       map[string]*sentProject // by name@version
 	concealed      map[filelist.Entry]bool
 	isServed       set          // contents of the larger results that the server still has
 	withoutValues  map[int]bool // steps whose returned values are excluded

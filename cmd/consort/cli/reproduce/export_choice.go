@@ -146,7 +146,7 @@ func (e *Export) chooseOfCode(i int, take takeFunc) error {
 }
 
 // originalOf finds the file of which an item in definition.SourceDir is the record.
-func (p *project) originalOf(item rocrate.Item) (name, whyNot string) {
+func (p *sentProject) originalOf(item rocrate.Item) (name, whyNot string) {
 	name = item.Name
 	for _, f := range p.code[item.SHA256] {
 		name = f.name

@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 )
@@ -156,7 +156,7 @@ func (e *Export) mayBeMeant(item rocrate.Item) bool {
 
 	matchesEnd := func(p *pattern) bool {
 		end := path.Base(p.typed)
-		return strings.Trim(end, "*") != "" && ownscript.Matches(end, item.Name)
+		return strings.Trim(end, "*") != "" && project.Matches(end, item.Name)
 	}
 	return item.Kind == rocrate.OfResult && slices.ContainsFunc(e.patterns.without, matchesEnd)
 }

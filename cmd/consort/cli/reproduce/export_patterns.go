@@ -10,7 +10,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 )
 
@@ -59,7 +59,7 @@ func (p *pattern) covers(name string) bool {
 	if p.fromTop == "." || strings.HasPrefix(name+"/", p.fromTop+"/") {
 		return true
 	}
-	return !p.isLiteral && ownscript.Matches("./"+p.fromTop, name)
+	return !p.isLiteral && project.Matches("./"+p.fromTop, name)
 }
 
 // adds reports whether --with asks for a file. To be safe, a bare name means only the file in the working directory.
@@ -88,7 +88,7 @@ func (all patterns) excludes(names ...string) (isExcluded bool) {
 	for _, p := range all.without {
 		for _, name := range names {
 			name = path.Clean(name)
-			if p.covers(name) || ownscript.Matches(p.typed, name) {
+			if p.covers(name) || project.Matches(p.typed, name) {
 				p.isUsed = true
 				isExcluded = true
 			}

@@ -35,8 +35,8 @@ type projectFile struct {
 	whyNot     string
 }
 
-// project has the files of one version of a script.
-type project struct {
+// sentProject has the files of one version of a script.
+type sentProject struct {
 	script      *definition.Script
 	files       map[string]*projectFile   // by their stored paths
 	code        map[string][]*projectFile // those with isCode, by SHA-256
@@ -56,8 +56,8 @@ func (s set) addParents(stored string) {
 	}
 }
 
-func newProject(source *rocrate.Source) *project {
-	p := &project{script: source.Definition.Script, files: map[string]*projectFile{}, directories: set{}, isObserved: true}
+func newProject(source *rocrate.Source) *sentProject {
+	p := &sentProject{script: source.Definition.Script, files: map[string]*projectFile{}, directories: set{}, isObserved: true}
 	p.index = source.Folder.Index(p.script.Directory)
 	p.code = map[string][]*projectFile{}
 
@@ -77,7 +77,7 @@ func newProject(source *rocrate.Source) *project {
 
 // surveyProjects finds what the jobs have done with each file.
 func (e *Export) surveyProjects() error {
-	e.projects = map[string]*project{}
+	e.projects = map[string]*sentProject{}
 	e.isServed = set{}
 	for _, code := range e.study.Codes {
 		if source := e.study.Source(code.Ref); source != nil && source.Definition.Script != nil {
@@ -104,7 +104,7 @@ func (e *Export) surveyProjects() error {
 	return nil
 }
 
-func (p *project) addJob(j *userapi.JobRecord) {
+func (p *sentProject) addJob(j *userapi.JobRecord) {
 	if !knowsReads(j) && !p.addSignedReads(j) {
 		p.isObserved = false
 	}
@@ -125,7 +125,7 @@ func (p *project) addJob(j *userapi.JobRecord) {
 
 // addSignedReads is for a record that leaves out files, such as those with a key in their names. It reports whether the
 // site's signature has all reads of the job.
-func (p *project) addSignedReads(j *userapi.JobRecord) bool {
+func (p *sentProject) addSignedReads(j *userapi.JobRecord) bool {
 	signed := j.Payload()
 	if signed.Epoch != 1 || signed.Facts.Files == nil {
 		return false
@@ -141,7 +141,7 @@ func (p *project) addSignedReads(j *userapi.JobRecord) bool {
 }
 
 // chooseProject sets whyNot for all files of a script.
-func (e *Export) chooseProject(p *project) {
+func (e *Export) chooseProject(p *sentProject) {
 	for _, f := range p.files {
 		if !p.isObserved && f.SHA256 != "" {
 			f.use = max(f.use, script.MaybeRead)
@@ -164,7 +164,7 @@ func (e *Export) chooseProject(p *project) {
 
 // localName returns the path of a file below Export.Project. Without git, with --only-named and for older jobs, the record
 // does not say where in the project a script ran. So a file is first looked for as if the script ran here.
-func (e *Export) localName(p *project, f *projectFile) string {
+func (e *Export) localName(p *sentProject, f *projectFile) string {
 	if p.script.Place != "" || e.With == nil {
 		return f.name
 	}
@@ -185,7 +185,7 @@ func (f *projectFile) marksPackage() bool {
 	return isInDoubt && f.Size == 0 && path.Base(f.Path) == "__init__.py"
 }
 
-func (e *Export) whyNotOfProject(p *project, f *projectFile) string {
+func (e *Export) whyNotOfProject(p *sentProject, f *projectFile) string {
 	isUnread := f.use == script.NotRead || f.isReplaced && f.use != script.Read
 	isAskedFor := f.isAdded
 	if !e.OnlyRead && !f.isAdded {
@@ -211,7 +211,7 @@ func isInCommand(d *definition.Definition, stored string) bool {
 }
 
 // mustBeListed reports whether the crate has the name and the checksum of a file.
-func (p *project) mustBeListed(f *projectFile) bool {
+func (p *sentProject) mustBeListed(f *projectFile) bool {
 	switch {
 	case f.whyNot == "", p.script.Seal == nil:
 		return true
@@ -262,7 +262,7 @@ func (e *Export) discloseProjects() error {
 	return nil
 }
 
-func (e *Export) noteWithheld(ref string, p *project) {
+func (e *Export) noteWithheld(ref string, p *sentProject) {
 	paths := set{}
 	for _, f := range p.files {
 		switch {
@@ -292,7 +292,7 @@ func (e *Export) withhold(ref, stored string) {
 	}
 }
 
-func (e *Export) disclose(code *userapi.StudyCode, p *project, isListed map[filelist.Entry]bool) error {
+func (e *Export) disclose(code *userapi.StudyCode, p *sentProject, isListed map[filelist.Entry]bool) error {
 	for _, f := range p.files {
 		if f.use != script.NotRead && !isListed[f.Entry] {
 			e.conceal(p, f)

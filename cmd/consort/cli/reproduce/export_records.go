@@ -17,7 +17,7 @@ import (
 // This file changes the records that the server has sent. It changes nothing that a site has signed.
 
 // conceal removes a file from the inputs in the records. A file that was certainly read keeps its name in the texts.
-func (e *Export) conceal(p *project, f *projectFile) {
+func (e *Export) conceal(p *sentProject, f *projectFile) {
 	e.concealed[f.Entry] = true
 	if f.use == script.Read {
 		return

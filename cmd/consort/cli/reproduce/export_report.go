@@ -6,7 +6,7 @@ import (
 	"path"
 	"slices"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/packages"
@@ -150,7 +150,7 @@ func (e *Export) report(leftOut *tally) {
 
 func sayNames(say func(string, ...any), topic string, names set) {
 	if len(names) > 0 {
-		say("%s: %s", topic, ownscript.Some(names.sorted()))
+		say("%s: %s", topic, project.Some(names.sorted()))
 	}
 }
 
@@ -236,7 +236,7 @@ func (e *Export) reportCount(names set, reason string) {
 	}
 	line := study.Count(len(names), "file") + " " + reason
 	e.study.LeftOut = append(e.study.LeftOut, line)
-	e.Notef("Left out: %s: %s", line, study.WithoutKeys(ownscript.Some(names.sorted())))
+	e.Notef("Left out: %s: %s", line, study.WithoutKeys(project.Some(names.sorted())))
 }
 
 // ListedFile is a file of a crate that is not written yet.

@@ -41,7 +41,7 @@ func (e *Export) sharePublished() error {
 	return nil
 }
 
-func (p *project) share(isPublished set) {
+func (p *sentProject) share(isPublished set) {
 	if p.script.Seal == nil {
 		return
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/ids"
 	"consort/shared/script"
 	"consort/shared/study"
@@ -94,7 +94,7 @@ func (e *Export) findExcludedSteps() (excluded []string, _ error) {
 
 		isKept[about.ID] = true
 		if !need.isCertain {
-			e.Report.UnknownSteps = append(e.Report.UnknownSteps, study.Title(&about)+": "+ownscript.Some(need.maybeRead.sorted()))
+			e.Report.UnknownSteps = append(e.Report.UnknownSteps, study.Title(&about)+": "+project.Some(need.maybeRead.sorted()))
 		}
 		for earlier, use := range uses[step] {
 			needs[earlier].isCertain = needs[earlier].isCertain || use.isCertain

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/script"
@@ -114,7 +114,7 @@ func (r *Run) newVersion(f *userapi.GroupFile) (_ filelist.Entry, job, whyNot st
 	if !ids.ValidSHA256(now.SHA256) {
 		return recorded, "", "the earlier step did not write the file this time"
 	}
-	if now.SHA256 != f.SHA256 && r.As.Trusted && ownscript.IsLoadedUnasked(f.Path) { // the server could choose the code
+	if now.SHA256 != f.SHA256 && r.As.Trusted && project.IsLoadedUnasked(f.Path) { // the server could choose the code
 		return recorded, "", "a changed module or dependency list could run unchecked code, so the new version is " +
 			"used only in a sandbox, without --site"
 	}

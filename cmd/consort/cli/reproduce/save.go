@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 
 	"consort/shared/delivery"
@@ -31,42 +31,54 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 	if len(r.last) == 0 {
 		return 0, nil
 	}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return 0, err
-	}
-	root, err := os.OpenRoot(dir)
+	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return 0, err
 	}
-	defer root.Close()
 
 	r.separateSteps()
-	var asked []userapi.StudyFile
-	var names []string
 	var renamed tally
-	storeOf, taken := r.takenDatasets(root)
+	const why = "Saved under another name, because the original name is already in use or is that of a hidden file"
+	d := &delivery.Delivery{Job: notInName.ReplaceAllString(r.last[0].Job, "_"), Dir: dir, Policy: delivery.Avoid, IsPlain: true}
 	for _, f := range r.last {
-		usual := path.Clean(f.place)
-		name := visibleName(usual)
-		if store := storeOf(f); taken[store] { // or it would mix two versions
-			name = visibleName(store + "." + f.Job + strings.TrimPrefix(usual, store))
+		name := visibleName(path.Clean(f.place))
+		if !filepath.IsLocal(name) {
+			return 0, fmt.Errorf("%q is not a valid file name", f.place)
 		}
-		if sum, exists := hashIn(root, name); exists && sum != f.SHA256 {
-			name = strings.TrimSuffix(name, path.Ext(name)) + "." + f.Job + path.Ext(name)
+		if name != path.Clean(f.place) {
+			renamed.add(why, name)
 		}
-		if name != usual {
-			renamed.add("Saved under another name, because the original name is already in use or is that of a "+
-				"hidden file", name)
-		}
-		if sum, _ := hashIn(root, name); sum != f.SHA256 {
-			asked, names = append(asked, f.StudyFile), append(names, name)
-		}
+		d.Files = append(d.Files, &delivery.File{Path: name, SHA256: f.SHA256, Size: f.Size, Source: f.StudyFile})
+	}
+	d.Fetch = func(staging string, files []*delivery.File) error { return r.stage(ctx, staging, files) }
+
+	report, err := d.Run(ctx)
+	for _, local := range report.Paths[delivery.BesideEdited] {
+		renamed.add(why, strings.TrimPrefix(local, dir+string(filepath.Separator)))
 	}
 	for _, line := range renamed.lines() {
 		r.Notef("%s", line)
 	}
-	return len(r.last), readFiles(ctx, r.Client, asked, func(i int, from io.Reader) error {
-		return saveFile(root, names[i], asked[i].SHA256, from)
+	return len(r.last), err
+}
+
+// stage implements delivery.Delivery.Fetch.
+func (r *Run) stage(ctx context.Context, staging string, files []*delivery.File) error {
+	var asked []userapi.StudyFile
+	for _, f := range files {
+		asked = append(asked, f.Source.(userapi.StudyFile))
+	}
+	return readFiles(ctx, r.Client, asked, func(i int, from io.Reader) error {
+		staged, err := os.Create(filepath.Join(staging, files[i].Staged))
+		if err != nil {
+			return err
+		}
+		sum := sha256.New()
+		_, err = io.Copy(io.MultiWriter(staged, sum), from)
+		if err == nil && fmt.Sprintf("%x", sum.Sum(nil)) != files[i].SHA256 {
+			err = errors.New(files[i].Path + " was damaged during the download")
+		}
+		return cmp.Or(err, staged.Close())
 	})
 }
 
@@ -107,44 +119,4 @@ func visibleName(p string) string {
 	}
 	p = strings.Replace(p, script.AboveDir+"/", script.OutsideDir+"/", 1)
 	return strings.ReplaceAll("/"+p, "/.", "/~.")[1:]
-}
-
-// takenDatasets returns a function for the dataset that has a result, and the datasets that exist in a folder already.
-func (r *Run) takenDatasets(root *os.Root) (func(lastFile) string, map[string]bool) {
-	var paths []string
-	for _, f := range r.last {
-		paths = append(paths, path.Clean(f.place))
-	}
-	datasets := delivery.FindDatasets(paths)
-
-	taken := map[string]bool{}
-	for dir := range datasets {
-		_, taken[dir] = hashIn(root, visibleName(dir))
-	}
-	return func(f lastFile) string { return datasets.Of(path.Clean(f.place)) }, taken
-}
-
-func hashIn(root *os.Root, name string) (sha string, exists bool) {
-	sum := sha256.New()
-	if info, err := root.Lstat(name); err != nil || !info.Mode().IsRegular() {
-		return "", !errors.Is(err, fs.ErrNotExist)
-	}
-	_ = copyFrom(sum, func() (io.ReadCloser, error) { return root.Open(name) }) // then it counts as another file
-	return fmt.Sprintf("%x", sum.Sum(nil)), true
-}
-
-func saveFile(root *os.Root, name, sha string, from io.Reader) error {
-	if err := root.MkdirAll(path.Dir(name), 0o777); err != nil {
-		return err
-	}
-	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
-	if err != nil {
-		return err
-	}
-	sum := sha256.New()
-	_, err = io.Copy(io.MultiWriter(f, sum), from)
-	if err = cmp.Or(err, f.Close()); err != nil || fmt.Sprintf("%x", sum.Sum(nil)) != sha {
-		return errors.Join(cmp.Or(err, errors.New(name+" was damaged during the download")), root.Remove(name))
-	}
-	return nil
 }

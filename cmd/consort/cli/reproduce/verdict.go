@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/samedata"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -141,7 +141,7 @@ func (r *Run) addFailed(step int, old *row, why string, obstacles *tally) {
 }
 
 func (j *row) lacksText() string {
-	return "files that the original job may have read are missing from the crate (" + ownscript.Some(j.lacks) + ")"
+	return "files that the original job may have read are missing from the crate (" + project.Some(j.lacks) + ")"
 }
 
 func (j *row) hiddenText() []string {

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/shellword"
 )
 
@@ -200,7 +200,7 @@ func (p *Project) some(paths []string) string {
 	for _, path := range paths {
 		names = append(names, p.shown(path))
 	}
-	return ownscript.Some(names)
+	return project.Some(names)
 }
 
 func (p *Project) nameOf(n need) string {

@@ -1,8 +1,7 @@
-package ownscript
+package receive_test
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
@@ -81,8 +80,6 @@ type playedRun struct {
 	isFinished bool            // all current jobs were delivered
 	wasKilled  bool            // its last delivery was
 	disturbed  map[string]bool // paths that have changed between its deliveries
-
-	hasFilledRemains bool // see replacesRemainsLater
 }
 
 // playedVersion is one upload of the project.
@@ -217,9 +214,6 @@ func (h *scenario) start() {
 }
 
 func (h *scenario) startArray() {
-	if lacksMetadata(h.look().tree()) {
-		return
-	}
 	r := &playedRun{isArray: true, dir: pick(h, "", "", "", "res"), disturbed: map[string]bool{}}
 	h.upload(r, nil)
 	for _, task := range []string{"0", "1", "2"} {
@@ -237,13 +231,7 @@ func (h *scenario) rerun() {
 	if chunk := pick(h, storePaths[1:]...); h.IntN(3) == 0 {
 		h.userRemoves(chunk)
 	}
-	how, now := pick(h, "retry", "only-failed", "only-failed"), h.look().tree()
-	if hasEditedOutputOfFailed(r, now) || hasFailedInOthersChunk(r) {
-		return
-	}
-	if how == "only-failed" && (lacksMetadata(now) || hasLostChunkForOtherDir(r, now)) {
-		return
-	}
+	how := pick(h, "retry", "only-failed", "only-failed")
 	h.happened[how]++
 	h.logf("%s of %s:", how, r.newest.name)
 	if how == "only-failed" {
@@ -254,9 +242,6 @@ func (h *scenario) rerun() {
 	for i, j := range r.jobs {
 		if j.hasFailed() {
 			r.jobs[i] = h.play(r.newest, j.Row)
-			for leavesChunksOfFailed(r, j, r.jobs[i]) {
-				r.jobs[i] = h.play(r.newest, j.Row)
-			}
 			r.jobs[i].previous = j
 		}
 	}
@@ -298,7 +283,11 @@ func (h *scenario) deliver(ctx context.Context, r *playedRun, dir string) {
 	if !r.isArray && h.IntN(3) == 0 {
 		downloading = sync.OnceFunc(func() {
 			h.edit()
-			c.before = h.look()
+			now := h.look()
+			for p, f := range now {
+				c.editedMeanwhile[p] = f != c.before[p]
+			}
+			c.before = now
 		})
 	}
 
@@ -355,7 +344,7 @@ func (h *scenario) finishTwo() {
 	startSecond()
 	other.Wait()
 	for i, r := range []*playedRun{first, second} {
-		if errors.Is(errs[i], errDisturbed) && first.dir != second.dir {
+		if errs[i] != nil && first.dir != second.dir {
 			h.logf("%s was disturbed, and is delivered again", r.newest.name)
 			_, errs[i] = h.download(h.Context(), r, r.dir, func() {}, nil)
 		}

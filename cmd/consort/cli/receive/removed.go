@@ -1,12 +1,12 @@
-package ownscript
+package receive
 
 import (
-	"context"
 	"maps"
 	"os"
 	"slices"
 	"strconv"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -34,26 +34,13 @@ func (o *Origin) removedBy(job *userapi.Job, dir string) (paths []string) {
 
 	byStored := map[string]string{}
 	for p := range o.Sent {
-		byStored[o.stored(p)] = p
+		byStored[o.Stored(p)] = p
 	}
 	index := script.NewIndex(o.Directory, slices.Collect(maps.Keys(byStored)))
 	for _, stored := range index.Paths(removed) {
 		paths = append(paths, byStored[stored])
 	}
 	return paths
-}
-
-// removable returns delivery.Delivery.Removed. A server could report any path, so the user's own files never move.
-func (o *Origin) removable(ctx context.Context, job *userapi.Job, dir string) (locals []string) {
-	if o.OnlyAsked {
-		return nil
-	}
-	for _, p := range o.removedBy(job, dir) {
-		if o.Sent[p] == "" || o.isProduct(ctx, o.local(p)) {
-			locals = append(locals, o.local(p))
-		}
-	}
-	return locals
 }
 
 // RemovalWarnings names the files that a single job has removed, and that are still here after its delivery.
@@ -69,12 +56,12 @@ func (o *Origin) RemovalWarnings(job *userapi.Job) []string {
 
 	var quoted []string
 	for _, p := range removed {
-		if info, err := os.Lstat(o.local(p)); err == nil && !info.IsDir() && o.Sent[p] != "" {
+		if info, err := os.Lstat(o.Local(p)); err == nil && !info.IsDir() && o.Sent[p] != "" {
 			quoted = append(quoted, strconv.Quote(p))
 		}
 	}
 	if quoted == nil {
 		return nil
 	}
-	return []string{siteapi.RemovedNotePrefix + ": " + Some(quoted), stillReceived}
+	return []string{siteapi.RemovedNotePrefix + ": " + project.Some(quoted), stillReceived}
 }

@@ -1,9 +1,9 @@
-package ownscript
+package receive
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -50,27 +50,34 @@ func (r RowFolder) IsWhole(dir, job string) bool {
 
 // rowMarker implements delivery.Row. The id of the job decides, because a later sweep can have the same name.
 type rowMarker struct {
-	RowFolder // after the delivery
-	dir       string
+	sweep    string
+	delivery *delivery.Delivery
+	known    map[string]string // RowFolder.Files, if the job was delivered before
 }
 
 func (m *rowMarker) Begin() (isDelivered bool, _ error) {
-	known := ReadRowFolder(m.dir)
-	if known.Job == m.Job {
-		for p, sum := range known.Files { // a file can be withheld this time, such as one behind a new link
-			m.Files[p] = cmp.Or(m.Files[p], sum)
+	d := m.delivery
+	known := ReadRowFolder(d.Dir)
+	if known.Job == d.Job {
+		m.known = known.Files
+		for _, f := range d.Files {
+			f.IsRepeat = known.Files[filepath.FromSlash(f.Path)] != ""
 		}
 		return true, nil
 	}
-	if known.Sweep != m.Sweep {
-		if err := delivery.CheckUnused(m.dir); err != nil {
-			return false, fmt.Errorf("%s: %w", m.dir, err)
+	if known.Sweep != m.sweep {
+		if err := delivery.CheckUnused(d.Dir); err != nil {
+			return false, fmt.Errorf("%s: %w", d.Dir, err)
 		}
 	}
-	return false, RowFolder{Sweep: m.Sweep}.save(m.dir)
+	return false, RowFolder{Sweep: m.sweep}.save(d.Dir)
 }
 
 func (m *rowMarker) Finish() error {
-	m.HasMetadata = true
-	return m.save(m.dir)
+	marker := RowFolder{Sweep: m.sweep, Job: m.delivery.Job, Files: map[string]string{}, HasMetadata: true}
+	maps.Copy(marker.Files, m.known) // a file can be withheld this time, such as one behind a new link
+	for _, f := range m.delivery.Files {
+		marker.Files[filepath.FromSlash(f.Path)] = f.SHA256
+	}
+	return marker.save(m.delivery.Dir)
 }

@@ -1,4 +1,4 @@
-package ownscript
+package receive
 
 import (
 	"context"
@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
-	"consort/shared/ids"
 	"consort/shared/shellword"
 )
 
@@ -21,7 +21,7 @@ type Withheld struct {
 
 type heldFile struct {
 	Withheld
-	sha256 string
+	sha256, job string
 }
 
 // lacking returns the withheld files that are not here anyway. A dataset counts as one file.
@@ -30,11 +30,11 @@ func (o *Origin) lacking(ctx context.Context, held []heldFile) (all []Withheld) 
 	for _, f := range held {
 		paths = append(paths, f.Path)
 	}
-	datasets := delivery.FindDatasets(paths)
+	units := delivery.FindUnits(paths)
 
 	for _, f := range held {
-		dataset := datasets.Of(f.Path)
-		if dataset != "" && isHiddenOutput(dataset) == isHiddenOutput(f.Path) {
+		unit := units.Of(f.Path)
+		if dataset := unit.Path; unit.Kind.IsDir() && project.IsHiddenOutput(dataset) == project.IsHiddenOutput(f.Path) {
 			below := filepath.FromSlash(strings.TrimPrefix(f.Path, dataset))
 			all = append(all, Withheld{Local: strings.TrimSuffix(f.Local, below), Path: dataset, Why: f.Why})
 		} else if o.hashOf(ctx, f.Local) != f.sha256 {
@@ -42,20 +42,6 @@ func (o *Origin) lacking(ctx context.Context, held []heldFile) (all []Withheld) 
 		}
 	}
 	return slices.Compact(all)
-}
-
-// hasInput reports whether a script has saved one of its inputs in a place from which it does not come back.
-func (o *Origin) hasInput(held []heldFile) bool {
-	isWithheld := map[string]bool{}
-	for _, f := range held {
-		isWithheld[f.sha256] = f.sha256 != ids.EmptySHA256
-	}
-	for _, sum := range o.Sent {
-		if isWithheld[sum] {
-			return true
-		}
-	}
-	return false
 }
 
 // FetchOptions returns the options of "consort run" that deliver these files.
@@ -85,11 +71,11 @@ var literal = strings.NewReplacer("[", "[[]", "{", "[{]", "}", "[}]", "*", "[*]"
 // widerPattern returns a pattern for a path and others like it: its top directory, or its extension.
 func widerPattern(p string) string {
 	names := strings.Split(p, "/")
-	last := max(levelsUp(p), slices.IndexFunc(names, isHiddenOutput))
+	last := max(project.LevelsUp(p), slices.IndexFunc(names, project.IsHiddenOutput))
 	if last < len(names)-1 {
 		return literal(path.Join(names[:last+1]...))
 	}
-	if isHiddenOutput(p) {
+	if project.IsHiddenOutput(p) {
 		return path.Join(literal(path.Dir(p)), ".*")
 	}
 	return path.Join(literal(path.Dir(p)), "*"+literal(path.Ext(p)))

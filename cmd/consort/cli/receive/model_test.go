@@ -1,4 +1,4 @@
-package ownscript
+package receive_test
 
 import (
 	"maps"
@@ -30,7 +30,7 @@ func newLedger() ledger {
 }
 
 func (l *ledger) mayBeLost(content string) bool {
-	return l.replacedByUser[content] || l.replacedByJob[content]
+	return l.replacedByUser[content] || l.replacedByJob[content] && l.produced[content]
 }
 
 func (h *scenario) checkContents() {
@@ -110,6 +110,8 @@ type comparison struct {
 	isSupplement bool // the directory of a row has got this job before
 	before       disk
 
+	editedMeanwhile map[string]bool // during the download
+
 	old, now tree                // the directory into, before and after the delivery
 	allowed  map[string][]string // by the paths in into; all other paths must stay as they are
 	isFree   map[string]bool     // directories about which the model says nothing
@@ -119,7 +121,7 @@ func (h *scenario) newComparison(r *playedRun, dir string) *comparison {
 	job, _ := jobOfRow(filepath.Join(h.dir, dir))
 	return &comparison{
 		scenario: h, run: r, into: dir, isSupplement: job == r.jobs[0].ID, before: h.look(),
-		allowed: map[string][]string{}, isFree: map[string]bool{},
+		allowed: map[string][]string{}, isFree: map[string]bool{}, editedMeanwhile: map[string]bool{},
 	}
 }
 
@@ -130,10 +132,9 @@ func (c *comparison) allow(p string, contents ...string) {
 func (c *comparison) check(said told) {
 	before, after := c.before.tree(), c.look().tree()
 	c.old, c.now = before.below(c.into), after.below(c.into)
-	isRepetition := c.run.isFinished && c.into == c.run.dir && maps.Equal(before, c.run.last) && !c.run.hasFilledRemains
+	isRepetition := c.run.isFinished && c.into == c.run.dir && maps.Equal(before, c.run.last)
 	if c.into == c.run.dir {
 		c.run.noteChanges(before)
-		defer func() { c.run.hasFilledRemains = replacesRemainsLater && len(c.isFree) > 0 }()
 	}
 	if isRepetition {
 		c.happened["repetition"]++
@@ -168,11 +169,14 @@ func (c *comparison) compare() {
 	}
 }
 
-// isDisplaced reports whether a content is an output that does not have its own path.
+// isDisplaced reports whether a content belongs to a unit of which some output does not have its own path.
 func (c *comparison) isDisplaced(content string) bool {
 	for _, j := range c.run.jobs {
 		for p, result := range j.results {
-			if result == content && c.now[p] != content {
+			isElsewhere := func(other string) bool {
+				return j.results.unitOf(other) == j.results.unitOf(p) && c.now[other] != j.results[other]
+			}
+			if result == content && slices.ContainsFunc(append(j.results.paths(), journalFile), isElsewhere) {
 				return true
 			}
 		}
@@ -201,8 +205,9 @@ func (c *comparison) expect(said told) {
 			for _, p := range pathsOf(c.old.below(unit), c.now.below(unit), jobs[0].version.received.below(unit)) {
 				c.run.disturbed[path.Join(c.into, unit, p)] = true
 			}
+		case c.run.isArray && c.keepsChangedStore(said):
 		case c.run.isArray:
-			c.expectStore(jobs)
+			c.expectStore(jobs, said)
 		default:
 			c.expectDataset(unit, jobs[0])
 		}
@@ -215,6 +220,9 @@ func (c *comparison) expect(said told) {
 		case isDecided, isBackup(p):
 		case c.run.isRow && !c.isSupplement:
 			c.allow(p, "")
+			if c.editedMeanwhile[path.Join(c.into, p)] {
+				c.allow(p, content)
+			}
 		case c.into == "" && c.returned[content] && slices.ContainsFunc(c.run.jobs, hasRemoved):
 			c.allow(p, content, "")
 			if c.now[p] == "" {
@@ -230,7 +238,7 @@ func (c *comparison) checkReport(said told, writers map[string][]*playedJob) {
 	written := tree{}
 	for _, j := range c.run.jobs {
 		for p := range j.isWritten {
-			if written[p] != "" && written[p] != j.results[p] {
+			if written[p] != "" && written[p] != j.results[p] && c.run.last == nil {
 				c.happened["contest"]++
 				if !slices.Contains(said.contested, filepath.Join(c.dir, c.into, p)) {
 					c.Errorf("the contested paths are %v, want %s among them", said.contested, p)
@@ -313,8 +321,14 @@ func (c *comparison) expectDataset(dir string, j *playedJob) {
 	c.expectWhole(paths, version, c.isChangedInRow(paths, j))
 }
 
+// keepsChangedStore reports whether a repetition has said that it leaves a store alone, which has changed since.
+func (c *comparison) keepsChangedStore(said told) bool {
+	isChanged := slices.ContainsFunc(storePaths, func(p string) bool { return c.run.disturbed[path.Join(c.into, p)] })
+	return isChanged && c.into == c.run.dir && slices.Contains(said.kept, filepath.Join(c.dir, c.into, zarrStore))
+}
+
 // expectStore merges the store of an array. jobs are the tasks that have returned it.
-func (c *comparison) expectStore(jobs []*playedJob) {
+func (c *comparison) expectStore(jobs []*playedJob, said told) {
 	submitted := c.run.newest.received
 	for _, p := range slices.Concat(storePaths, pathsOf(c.old, c.now, submitted)) {
 		if _, isDecided := c.allowed[p]; isDecided || path.Dir(p) != zarrStore {
@@ -335,14 +349,15 @@ func (c *comparison) expectStore(jobs []*playedJob) {
 			isAvailable = isAvailable || j.results[p] == submitted[p]
 		}
 
-		if !isWritten && isRemoved {
+		if isRemoved && (!isWritten || c.run.last != nil) { // a new job may have received the write
 			c.allow(p, "")
 		}
 		if !isWritten && !isRemoved || isChangedLater {
 			c.allow(p, submitted[p])
 		}
 		isEdited := c.into == c.run.dir && c.run.disturbed[path.Join(c.into, p)] && (c.old[p] != "" || !isWritten)
-		if isEdited || !isWritten && !isAvailable { // a file that no task has returned cannot be downloaded
+		isLacking := !isAvailable && slices.Contains(said.lacking, filepath.Join(c.dir, c.into, p))
+		if isEdited || isLacking || !isAvailable && c.old[p] == submitted[p] || c.run.isFinished && c.into == c.run.dir && !isAvailable { // a file that no task has returned cannot be downloaded
 			c.allow(p, c.old[p])
 		}
 	}

@@ -1,4 +1,4 @@
-package ownscript
+package receive_test
 
 import (
 	"maps"
@@ -27,6 +27,7 @@ func (h *scenario) play(v *playedVersion, task string) *playedJob {
 	j := &playedJob{version: v, left: maps.Clone(v.received), isWritten: map[string]bool{}}
 	j.ID = h.unique("j")
 	j.Row = task
+	j.Created = time.Unix(int64(h.numbers), 0)
 	j.DefinitionVersion = v.name
 	j.Phase = pick(h, "COMPLETED", "COMPLETED", "ERROR", "ABORTED")
 	if task == "" {
@@ -103,7 +104,7 @@ func (j *playedJob) remove(removed string) {
 	}
 }
 
-// collect sets the results, in which a changed dataset or database is complete. It returns the other removed paths.
+// collect sets the results, in which a changed dataset or database is complete. It returns the removed paths.
 func (j *playedJob) collect() (removed []string) {
 	isChanged := map[string]bool{}
 	for p := range j.isWritten {
@@ -111,11 +112,8 @@ func (j *playedJob) collect() (removed []string) {
 	}
 	for p := range j.version.received {
 		unit := j.left.unitOf(p)
-		switch {
-		case j.left[p] != "":
-		case unit != p:
-			isChanged[unit] = true
-		default:
+		if j.left[p] == "" {
+			isChanged[unit] = unit != p || isChanged[unit]
 			removed = append(removed, p)
 		}
 	}

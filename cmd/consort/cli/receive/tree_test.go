@@ -1,4 +1,4 @@
-package ownscript
+package receive_test
 
 import (
 	"io/fs"

@@ -1,4 +1,4 @@
-package ownscript
+package receive_test
 
 import (
 	"cmp"
@@ -6,9 +6,14 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/receive"
+	"consort/cmd/consort/cli/receive/receivetest"
 	"consort/shared/delivery"
 	"consort/shared/userapi"
 )
@@ -20,20 +25,15 @@ func TestWhatComesBack(t *testing.T) {
 
 	for _, c := range []struct {
 		name, files string
-		command     Command
+		command     ownscript.Command
 		meanwhile   string // shell commands of the user while the job runs
-		phase       string // default: COMPLETED
 		outputs     byPath // contents by stored path
 		want        byPath // contents after the delivery
 		withheld    byPath // reasons
 		leftover    string
 	}{
 		{name: "new file", outputs: byPath{"deep/file": "new"}, want: byPath{"deep/file": "new"}},
-		{name: "changed file", files: "printf old >a", outputs: byPath{"a": "new"}, want: byPath{"a": "new", backup + "a": absent}},
-		{
-			name: "failed job", files: "printf old >a", phase: "ERROR",
-			outputs: byPath{"a": "new"}, want: byPath{"a": "new", backup + "a": "old"},
-		},
+		{name: "changed file", files: "printf old >a", outputs: byPath{"a": "new"}, want: byPath{"a": "new", backup + "a": "old"}},
 		{
 			name: "edited meanwhile", files: "printf old >notes", meanwhile: "printf mine >notes",
 			outputs: byPath{"notes": "new"}, want: byPath{"notes": "mine", "notes.j1": "new"},
@@ -43,40 +43,36 @@ func TestWhatComesBack(t *testing.T) {
 			outputs: byPath{"a": "new"}, want: byPath{"a": "new", backup + "a": "old"},
 		},
 		{
-			name: "notebook", files: "printf notes >a.ipynb; touch -d 2001-01-01 a.ipynb",
-			outputs: byPath{"a.ipynb": "new"}, want: byPath{"a.ipynb": "new", backup + "a.ipynb": "notes"},
-		},
-		{
 			name: "read-only file", files: "printf old >a; chmod a-w a",
 			outputs: byPath{"a": "new"}, want: byPath{"a": "old", "a.j1": "new"},
 		},
 		{
 			name: "hidden file", outputs: byPath{".bashrc": "new"},
-			want: byPath{".bashrc": absent}, withheld: byPath{".bashrc": whyHidden},
+			want: byPath{".bashrc": absent}, withheld: byPath{".bashrc": receive.WhyHidden},
 		},
 		{
-			name: "hidden file on request", command: Command{Fetch: []string{".bashrc"}},
+			name: "hidden file on request", command: ownscript.Command{Fetch: []string{".bashrc"}},
 			outputs: byPath{".bashrc": "new"}, want: byPath{".bashrc": "new"},
 		},
 		{
 			name: "modules", files: "printf old >helper.py",
 			outputs:  byPath{"helper.py": "new", "json.py": "new", "numpy/__init__.py": "new"},
 			want:     byPath{"helper.py": "old", "json.py": absent, "numpy/__init__.py": absent},
-			withheld: byPath{"helper.py": whyCode, "json.py": whyCode, "numpy/__init__.py": whyCode},
+			withheld: byPath{"helper.py": receive.WhyCode, "json.py": receive.WhyCode, "numpy/__init__.py": receive.WhyCode},
 		},
 		{
 			name: "script and sourced file", files: "printf old >setup.env; printf '. ./setup.env' >job",
-			command:  Command{Words: []string{"sh", "job"}},
+			command:  ownscript.Command{Words: []string{"sh", "job"}},
 			outputs:  byPath{"job": "new", "setup.env": "new"},
 			want:     byPath{"job": ". ./setup.env", "setup.env": "old"},
-			withheld: byPath{"job": whyCode, "setup.env": whyCode},
+			withheld: byPath{"job": receive.WhyCode, "setup.env": receive.WhyCode},
 		},
 		{
 			name: "outside the project", files: "mkdir ../out",
-			command:  Command{Words: []string{"touch", "~/study/out/named"}},
+			command:  ownscript.Command{Words: []string{"touch", "~/study/out/named"}},
 			outputs:  byPath{"out/named": "1", "out/other": "2"},
 			want:     byPath{"../out/named": "1", "../out/other": absent},
-			withheld: byPath{"../out/other": whyOutside},
+			withheld: byPath{"../out/other": receive.WhyOutside},
 		},
 		{
 			name: "above in a repository", files: "git init -q ..",
@@ -84,9 +80,9 @@ func TestWhatComesBack(t *testing.T) {
 		},
 		{
 			name: "pattern without dots", files: "git init -q ..",
-			command: Command{Words: []string{"ls", ".."}, Fetch: []string{"n*"}},
+			command: ownscript.Command{Words: []string{"ls", ".."}, Fetch: []string{"n*"}},
 			outputs: byPath{".consort-above/1/new": "new"},
-			want:    byPath{"../../new": absent}, withheld: byPath{"../../new": whyOutside},
+			want:    byPath{"../../new": absent}, withheld: byPath{"../../new": receive.WhyOutside},
 		},
 		{name: "linked file", files: linked, outputs: byPath{"link": "new"}, want: byPath{"../common/a": "old", "link.j1": "new"}},
 		{
@@ -94,35 +90,27 @@ func TestWhatComesBack(t *testing.T) {
 			outputs: byPath{"common/b": "new"}, want: byPath{"../common/b": "new", backup + "common/b": "old"},
 		},
 		{
-			name: "dots after a link", files: "mkdir -p far/raw; ln -s far/raw .; printf mine >e", // the job writes raw/../e
-			outputs: byPath{"e": "new"}, want: byPath{backup + "e": "mine"},
-		},
-		{
-			name: "input moved outside", files: "printf old >c", outputs: byPath{".consort-above/1/c": "old", "c": "new"},
-			want: byPath{"c": "new", backup + "c": "old"}, withheld: byPath{"../c": whyOutside},
-		},
-		{
 			name: "back into the directory", files: "printf old >d",
 			outputs: byPath{".consort-above/1/work/d": "new"}, want: byPath{"d": "new", backup + "d": "old"},
 		},
 		{
-			name: "other directory", files: "printf old | tee a b", command: Command{Results: "out"},
+			name: "other directory", files: "printf old | tee a b", command: ownscript.Command{Results: "out"},
 			outputs: byPath{"a": "new"}, want: byPath{"a": "old", "out/a": "new", "out/b": absent},
 		},
 		{
-			name: "earlier result", files: "mkdir o; printf old >o/found", command: Command{Results: "o"},
+			name: "earlier result", files: "mkdir o; printf old >o/found", command: ownscript.Command{Results: "o"},
 			want: byPath{"o/found": "old"}, leftover: "o/found",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newProject(t, c.files)
-			origin := p.mustRead(c.command).Origin
+			origin := p.submit(c.command)
 			p.shell(c.meanwhile)
 
 			job := &userapi.Job{}
 			job.ID = "j1"
-			job.Phase = cmp.Or(c.phase, "COMPLETED")
-			report, withheld, err := origin.Deliver(t.Context(), origin.Results, "", outputsOf(job, c.outputs, func() {}))
+			job.Phase = "COMPLETED"
+			report, err := receivetest.Deliver(t.Context(), origin, job, c.outputs)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -135,7 +123,7 @@ func TestWhatComesBack(t *testing.T) {
 			}
 
 			reasons := byPath{}
-			for _, w := range withheld {
+			for _, w := range report.Withheld {
 				reasons[w.Path] = w.Why
 			}
 			if !maps.Equal(reasons, c.withheld) {
@@ -143,7 +131,7 @@ func TestWhatComesBack(t *testing.T) {
 			}
 
 			leftover := ""
-			for _, local := range report[delivery.Leftover] {
+			for _, local := range report.Paths[delivery.Leftover] {
 				leftover += origin.Shown(local)
 			}
 			if leftover != c.leftover {
@@ -151,4 +139,39 @@ func TestWhatComesBack(t *testing.T) {
 			}
 		})
 	}
+}
+
+// testProject is the working directory ~/study/work of a new user.
+type testProject struct {
+	*testing.T
+	home, dir string
+}
+
+func newProject(t *testing.T, commands string) *testProject {
+	home := delivery.WithoutLinks(t.TempDir())
+	t.Setenv("HOME", home)
+	t.Setenv("XDG_CONFIG_HOME", "")
+	p := &testProject{t, home, home + "/study/work"}
+	p.shell(commands)
+	return p
+}
+
+func (p *testProject) shell(commands string) {
+	p.Helper()
+	if out, err := exec.Command("bash", "-ec", `mkdir -p "$0"; cd "$0"; `+commands, p.dir).CombinedOutput(); err != nil {
+		p.Fatalf("%s: %v\n%s", commands, err, out)
+	}
+}
+
+// submit expands "~" in the words of a command, as a shell does. The default command is "true".
+func (p *testProject) submit(c ownscript.Command) *receive.Origin {
+	p.Helper()
+	c.Words = strings.Split(strings.ReplaceAll(cmp.Or(strings.Join(c.Words, "\n"), "true"), "~", p.home), "\n")
+	c.Dir, c.StateDir = p.dir, p.home+"/state"
+	c.Account, c.Resources, c.Notef = new(ownscript.Account), map[string]string{}, p.Logf
+	s, err := ownscript.Read(p.Context(), c)
+	if err != nil {
+		p.Fatalf("read the command %q: %v", c.Words, err)
+	}
+	return &s.Origin
 }

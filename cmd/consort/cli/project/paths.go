@@ -1,0 +1,76 @@
+// Package project has the rules for the paths and the kinds of files in a user's project. A path is relative to the
+// working directory, and has "/" between its names.
+package project
+
+import (
+	"fmt"
+	"iter"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+
+	"consort/shared/delivery"
+)
+
+// IsAncestor reports whether a path is the current folder or contains it.
+func IsAncestor(p string) bool { return p == "." || path.Base(p) == ".." }
+
+// IsWithin reports whether a path is a folder or is in it.
+func IsWithin(p, folder string) bool { return p == folder || strings.HasPrefix(p, folder+"/") }
+
+// LevelsUp counts the ".." of a path.
+func LevelsUp(p string) (n int) {
+	for p += "/"; strings.HasPrefix(p, "../"); p = p[3:] {
+		n++
+	}
+	return n
+}
+
+// Up returns the path of the directory that is some levels above the working directory.
+func Up(levels int) string { return path.Clean(strings.Repeat("../", levels)) }
+
+// WithFolders yields a path and the folders in which it is.
+func WithFolders(p string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for ; !IsAncestor(p) && p != path.Dir(p) && yield(p); p = path.Dir(p) {
+		}
+	}
+}
+
+func IsHidden(p string) bool {
+	return slices.ContainsFunc(strings.Split(p, "/"), func(name string) bool {
+		return strings.HasPrefix(name, ".") && !IsAncestor(name)
+	})
+}
+
+// IsHiddenOutput is isHidden, except for the metadata of a dataset.
+func IsHiddenOutput(p string) bool {
+	if delivery.IsMetadata(path.Base(p)) {
+		p = path.Dir(p)
+	}
+	return IsHidden(p)
+}
+
+// Matches reports whether a pattern matches a path or one of its folders. One without "/" matches names at any depth.
+func Matches(pattern, p string) bool {
+	pattern = strings.TrimSuffix(filepath.ToSlash(pattern), "/")
+	for p := range WithFolders(p) {
+		if p == pattern || doublestar.MatchUnvalidated(path.Clean(pattern), p) || doublestar.MatchUnvalidated(pattern, path.Base(p)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Some lists the first paths for a message of one line.
+func Some(paths []string) string {
+	const most = 8
+	text := strings.ReplaceAll(strings.Join(paths[:min(len(paths), most)], ", "), "\n", `\n`)
+	if len(paths) > most {
+		text += fmt.Sprintf(" and %d more", len(paths)-most)
+	}
+	return text
+}

@@ -1,0 +1,145 @@
+package receive
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/shared/delivery"
+	"consort/shared/script"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// Outputs are the results of a job that has ended, with their stored paths. The Source of each file is a Source.
+type Outputs struct {
+	Job     *userapi.Job
+	Files   []*delivery.File
+	Folders []string
+}
+
+// Report says what has happened to the outputs.
+type Report struct {
+	delivery.Report
+	Withheld []Withheld
+
+	// The remaining fields are for an array, and have absolute paths.
+	Conflicts map[delivery.Conflict][]string
+	Displaced []string // where the versions that have lost a conflict were saved
+	Lacking   []string // files of a store that no task has returned, and that are not here
+}
+
+// Deliver puts the outputs of a job into d.Dir. d has the job and the way to fetch its files; Deliver adds the rest.
+// sweep is the name of a row's sweep, or "".
+func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string, out Outputs) (Report, error) {
+	var held []heldFile
+	d.Files, held = o.admit(ctx, d, out)
+	if sweep != "" {
+		d.Row = &rowMarker{sweep: sweep, delivery: d}
+	} else {
+		d.Started = o.Started
+	}
+	if sweep == "" && !o.OnlyAsked {
+		d.Removed = o.removedBy(out.Job, d.Dir)
+	}
+	return o.run(ctx, d, held, out.Job.Phase == string(uws.Completed))
+}
+
+// admit returns the files of a job that may be delivered, with their paths below d.Dir, and those that may not. It adds
+// the job's directories to d, and the paths that must stay.
+func (o *Origin) admit(ctx context.Context, d *delivery.Delivery, out Outputs) (files []*delivery.File, held []heldFile) {
+	for _, f := range out.Files {
+		if o.IsArray && f.Path == o.StoredValues() { // it is in the table
+			continue
+		}
+		local, why := o.Target(d.Dir, f.Path)
+		if why == WhyCode && o.isProduct(local, delivery.Hash(ctx, local)) {
+			why = ""
+		}
+		written := o.WrittenPath(d.Dir, f.Path)
+		if why != "" {
+			held = append(held, heldFile{Withheld{local, written, why}, f.SHA256, out.Job.ID})
+		}
+
+		admitted := *f
+		admitted.Path = relative(d.Dir, local)
+		if why != "" || o.OnlyAsked && !o.isAsked(written) {
+			d.Others = append(d.Others, admitted.Path)
+		} else {
+			files = append(files, &admitted)
+		}
+	}
+
+	for _, stored := range out.Folders {
+		if local, why := o.Target(d.Dir, stored); why == "" && !script.IsFrame(o.Directory, stored) {
+			d.Folders = append(d.Folders, relative(d.Dir, local))
+		}
+	}
+	if d.Dir == o.Here && files != nil && !out.Job.ResultsAttempt().CollectsAll { // its datasets lack the untouched files
+		d.Others = slices.AppendSeq(d.Others, maps.Keys(o.Sent))
+	}
+	return files, held
+}
+
+// relative returns a path of a delivery into dir. Both arguments are absolute.
+func relative(dir, local string) string {
+	p, _ := filepath.Rel(dir, local)
+	return filepath.ToSlash(p)
+}
+
+// run adds to a delivery what this machine knows, runs it, and records the outputs.
+func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []heldFile, hasCompleted bool) (Report, error) {
+	d.Remembered = o.rememberedHash
+	d.Received = o.given(d, hasCompleted)
+	d.IsInProject = d.Dir == o.Here
+	for _, p := range o.LeftOut {
+		if _, isExtra := o.Sent[p]; d.IsInProject && !isExtra {
+			d.LeftOut = append(d.LeftOut, p)
+		}
+	}
+
+	report, err := d.Run(ctx)
+	o.noteProducts(d, report, hasCompleted)
+	o.noteOutputs(d, report, err == nil)
+	o.noteOutdated(ctx, held)
+	if o.IsArray || o.OnlyNamed && d.IsInProject { // the other files belong to the other tasks or steps
+		delete(report.Paths, delivery.Leftover)
+	}
+	return Report{Report: report, Withheld: o.lacking(ctx, held)}, err
+}
+
+// given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.
+func (o *Origin) given(d *delivery.Delivery, hasCompleted bool) func(string) delivery.Given {
+	isRemoved := map[string]bool{}
+	for _, p := range d.Removed {
+		isRemoved[p] = true
+	}
+	earlier := o.deliveredByTasks()
+
+	return func(p string) delivery.Given {
+		local := filepath.Join(d.Dir, p)
+		given := delivery.Given{Earlier: earlier[local]}
+		sum, wasSent := o.Sent[p]
+		if !wasSent || d.Dir != o.Here { // in another directory, an output does not take the place of the job's file
+			return given
+		}
+
+		given.SHA256 = sum
+		given.IsDir = sum == ""
+		if o.isProduct(local, sum) {
+			resolved := delivery.WithoutLinks(local)
+			given.IsRemovable = isRemoved[p] && resolved == local // the script may have removed only a link
+			given.IsRoutine = hasCompleted && !o.HasOtherFiles && o.Products.Files()[resolved].IsWritten
+		}
+		return given
+	}
+}
+
+func isGone(local string) bool {
+	_, err := os.Lstat(local)
+	return errors.Is(err, fs.ErrNotExist)
+}

@@ -1,0 +1,146 @@
+// Package receive takes the files of a script's jobs. It decides which of them may come back, describes their delivery
+// to package delivery, and records what has arrived.
+package receive
+
+import (
+	"cmp"
+	"context"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
+	"consort/shared/delivery"
+	"consort/shared/script"
+)
+
+// Origin is what this machine must remember to take the files of a job. A server could send any file, so none of this
+// comes from there. It is stored as JSON while the job runs.
+type Origin struct {
+	NotebookDir string `json:",omitempty"` // in which the cells run, if the script is a notebook
+
+	Here      string            `json:"here"`      // the current folder, without links
+	Directory string            `json:"directory"` // its stored path
+	Results   string            `json:"results"`   // absolute
+	Started   time.Time         `json:"started"`
+	Sent      map[string]string `json:"sent"`                // SHA-256 by path; empty for a folder
+	Code      map[string]bool   `json:"code"`                // paths in lower case; their folders end with "/"
+	Named     []string          `json:"named"`               // by the command
+	Fetch     []string          `json:"fetch"`               // patterns
+	AsWritten bool              `json:"asWritten,omitempty"` // see definition.ScriptSite
+	AtSite    string            `json:"atSite,omitempty"`    // the folder there that gets the files
+	Lists     map[string]bool   `json:"lists,omitempty"`     // paths in lower case that dependency lists refer to
+
+	LeftOut       []string `json:"leftOut,omitempty"`       // see delivery.Delivery
+	ProjectLevels int      `json:"projectLevels,omitempty"` // how far the top of its git repository is above Here
+	IsDelivered   bool     `json:"isDelivered,omitempty"`   // Results has got all files that were not withheld
+	OnlyAsked     bool     `json:"-"`                       // only the files that Fetch matches are delivered
+
+	OnlyNamed    bool   `json:"onlyNamed,omitempty"`    // see ownscript.Command
+	CommandID    string `json:"commandId,omitempty"`    // the same for the same words in the same directory
+	Main         string `json:"main,omitempty"`         // identifies the script among the commands of its project
+	IsRepeatable bool   `json:"isRepeatable,omitempty"` // see ownscript.Command
+	Federation   string `json:"federation,omitempty"`   // the id of the cluster that has the job
+
+	Checkpoints []string `json:"checkpoints,omitempty"` // the patterns of --checkpoint, as paths
+
+	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
+
+	InPlace string               `json:"inPlace,omitempty"` // SITE:/path in which the job runs; no file comes back
+	IsArray bool                 `json:"isArray,omitempty"` // all rows deliver into Results
+	Tasks   map[string]TaskFiles `json:"tasks,omitempty"`   // of an array, by the names of its rows
+
+	Rows           SubmittedRows `json:"rows,omitzero"`
+	SkipsNotebooks bool          `json:"skipsNotebooks,omitempty"` // see ownscript.Command
+
+	Step *history.Step `json:"-"` // gets the delivered files; may be nil
+
+	Products *Products        `json:"-"` // see OpenProducts
+	Hashes   *hashindex.Index `json:"-"` // nil after --attach
+}
+
+// SubmittedRows describes the last command that has submitted a sweep.
+type SubmittedRows struct {
+	Version  string `json:"version"` // of the sweep after that command
+	Count    int    `json:"count"`
+	Where    string `json:"where,omitempty"` // selects the rows of that command
+	Replaces bool   `json:"replaces,omitempty"`
+}
+
+func (o *Origin) Local(p string) string {
+	if filepath.IsAbs(p) {
+		return p
+	}
+	isBelow := p != "." && fs.ValidPath(p)
+	if isBelow && filepath.Separator == '/' && len(o.Here) > 1 { // Join would clean the whole path again
+		return o.Here + "/" + p
+	}
+	return filepath.Join(o.Here, filepath.FromSlash(p))
+}
+
+// Shown returns the path of a local file.
+func (o *Origin) Shown(local string) string {
+	if below, ok := strings.CutPrefix(local, o.Here+"/"); ok && o.Here != "" && fs.ValidPath(below) {
+		return filepath.ToSlash(below)
+	}
+	p, _ := filepath.Rel(o.Here, local)
+	return filepath.ToSlash(cmp.Or(p, local))
+}
+
+// Top returns the path of the project's top directory.
+func (o *Origin) Top() string { return project.Up(o.ProjectLevels) }
+
+// LastNames returns the end of the working directory's absolute path.
+func (o *Origin) LastNames(count int) []string {
+	names := strings.Split(filepath.ToSlash(o.Here), "/")
+	return names[len(names)-count:]
+}
+
+// UploadedLevels returns how far the uploaded directory is above the working directory.
+func (o *Origin) UploadedLevels() int {
+	if o.Directory == "" {
+		return 0
+	}
+	return strings.Count(o.Directory, "/") + 1
+}
+
+// Stored returns the name of a path in the script's Folder, and among its results.
+func (o *Origin) Stored(p string) string {
+	p = path.Join(o.Directory, p)
+	if levels := project.LevelsUp(p); levels > 0 && !project.IsAncestor(p) {
+		return script.AbovePath(levels, p[len("../")*levels:])
+	}
+	return p
+}
+
+// The second result of each script. Its file is not in script.FilesResult.
+const (
+	ValuesResult = "values"
+	ValuesFile   = "values.json"
+)
+
+// StoredValues returns the stored path of ValuesFile, which is in the directory where the user's code runs.
+func (o *Origin) StoredValues() string { return o.Stored(path.Join(o.NotebookDir, ValuesFile)) }
+
+// rememberedHash returns the SHA-256 of an unchanged file, or "". A file is never replaced or removed on its word.
+func (o *Origin) rememberedHash(local string) string {
+	info, err := os.Stat(local)
+	if err != nil || o.Hashes == nil {
+		return ""
+	}
+	content, _ := o.Hashes.Lookup(local, info)
+	return content.SHA256
+}
+
+// hashOf is rememberedHash, but reads the file if necessary.
+func (o *Origin) hashOf(ctx context.Context, local string) string {
+	if sum := o.rememberedHash(local); sum != "" {
+		return sum
+	}
+	return delivery.Hash(ctx, local)
+}

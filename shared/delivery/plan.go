@@ -1,0 +1,278 @@
+package delivery
+
+import (
+	"maps"
+	"slices"
+)
+
+// This file decides what a delivery does. It neither reads nor changes the disk.
+
+// Given is what the caller knows about the past of a path. It is zero if the job has not received the path.
+type Given struct {
+	SHA256 string // of the content that the job has received
+	IsDir  bool
+	// Earlier has the SHA-256 of what the tasks of the same array have delivered there. These are no edits of the user.
+	Earlier []string
+	// IsRemovable means that an earlier job has produced the content, and that this job has removed it.
+	IsRemovable bool
+	// IsRoutine means that an earlier job has written the content, and that this job has completed.
+	IsRoutine bool
+}
+
+// Role is what a result says about a path.
+type Role int
+
+// The roles. A path without a role is not in the result.
+const (
+	IsFile Role = iota + 1
+	IsDir
+	IsFolder // a directory that is a unit
+	Stays    // the delivery leaves the path as it is, even in a unit that it replaces
+)
+
+// Output is a path of the result.
+type Output struct {
+	Role     Role
+	SHA256   string
+	IsRepeat bool // see File
+}
+
+// Local is what has a path on this machine.
+type Local struct {
+	SHA256      string // empty if the content cannot be the received one or the job's
+	IsDir       bool
+	IsProtected bool // a link, a special file, or read-only
+	IsNewer     bool // than Delivery.Started
+}
+
+// Policy says what happens to a local unit that differs from the job's version.
+type Policy int
+
+// The policies.
+const (
+	Merge     Policy = iota // it is replaced, unless the user has edited or protected it
+	Overwrite               // it is replaced
+	Own                     // it is replaced, and all that is no output moves away too
+	Avoid                   // it stays, and the job's version gets another name
+	Refuse                  // it stays, and the delivery fails with a *RefusedError
+)
+
+// Action is the plan for one unit. Each of its paths is in one of the lists.
+type Action struct {
+	Unit
+	Outcome Outcome
+
+	Same, Changed, Missing []string // outputs, by how they compare with this machine
+	Extra, Kept            []string // only on this machine; Kept has those with the role Stays
+}
+
+func (a Action) outputs() []string { return slices.Concat(a.Same, a.Changed, a.Missing) }
+
+func (a Action) paths() []string { return slices.Concat(a.outputs(), a.Extra, a.Kept) }
+
+func unitsOf(plan []Action) Units {
+	units := Units{}
+	for _, a := range plan {
+		if a.Kind != Single {
+			units[a.Path] = a.Kind
+		}
+	}
+	return units
+}
+
+// trees are the arguments of Plan.
+type trees struct {
+	received map[string]Given
+	result   map[string]Output
+	local    map[string]Local
+	policy   Policy
+}
+
+// Plan returns an action for each unit that the delivery deals with. Those that free a name come first.
+func Plan(received map[string]Given, result map[string]Output, local map[string]Local, policy Policy) []Action {
+	t := trees{received, result, local, policy}
+	paths := slices.Concat(slices.Collect(maps.Keys(result)), slices.Collect(maps.Keys(local)))
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+
+	units := t.units(paths)
+	byUnit := map[Unit]*Action{}
+	var all []*Action
+	for _, p := range paths {
+		unit := units.Of(p)
+		if byUnit[unit] == nil {
+			byUnit[unit] = &Action{Unit: unit}
+			all = append(all, byUnit[unit])
+		}
+		t.compare(p, byUnit[unit])
+	}
+
+	var removals, others []Action
+	for _, a := range all {
+		a.Outcome = t.decide(a)
+		switch a.Outcome {
+		case nothing:
+		case Removed, MovedAway:
+			removals = append(removals, *a)
+		default:
+			others = append(others, *a)
+		}
+	}
+	return append(removals, others...)
+}
+
+// units groups the paths. A dataset that gets files must be one in the result, or these files would be all that stays.
+func (t trees) units(paths []string) Units {
+	units := FindUnits(slices.DeleteFunc(slices.Clone(paths), func(p string) bool {
+		return t.result[p].Role != IsFile && t.local[p].IsDir || t.result[p].Role == IsDir
+	}))
+	maps.DeleteFunc(units, func(dir string, kind Kind) bool {
+		if !kind.IsDir() {
+			return false
+		}
+		if t.result[dir].Role != IsDir { // the job may have removed it
+			return !t.exists(dir)
+		}
+		return !IsDataset(func(name string) bool { return t.result[dir+"/"+name].Role == IsFile })
+	})
+
+	for p, out := range t.result {
+		if out.Role == IsFolder {
+			units[p] = Folder
+		}
+	}
+	return units
+}
+
+func (t trees) exists(p string) bool {
+	_, found := t.local[p]
+	return found
+}
+
+// compare adds a path to a list of its unit. An ordinary directory is no output: Apply creates it where it is needed.
+func (t trees) compare(p string, a *Action) {
+	out, here := t.result[p], t.local[p]
+	getsDir := out.Role == IsDir || out.Role == IsFolder
+	isOutput := out.Role == IsFile || getsDir && a.Kind.IsDir()
+	isSame := getsDir && here.IsDir || out.SHA256 != "" && out.SHA256 == here.SHA256
+	staysWithJournal := a.Kind == Database && p == a.Path && t.hasOutput(withJournals(p))
+
+	switch {
+	case isOutput && !t.exists(p):
+		a.Missing = append(a.Missing, p)
+	case isOutput && isSame:
+		a.Same = append(a.Same, p)
+	case isOutput:
+		a.Changed = append(a.Changed, p)
+	case !t.exists(p), isSame:
+	case t.policy != Own && (out.Role == Stays || staysWithJournal):
+		a.Kept = append(a.Kept, p)
+	default:
+		a.Extra = append(a.Extra, p)
+	}
+}
+
+func (t trees) hasOutput(paths []string) bool {
+	return slices.ContainsFunc(paths, func(p string) bool { return t.result[p].Role == IsFile })
+}
+
+// decide has all the rules for a unit.
+func (t trees) decide(a *Action) Outcome {
+	different := slices.DeleteFunc(slices.Concat(a.Changed, a.Extra), isIncidental)
+	if len(a.outputs()) == 0 {
+		return t.decideWithoutOutput(a, different)
+	}
+
+	isRepeat := all(a.outputs(), func(p string) bool { return t.result[p].IsRepeat || t.result[p].Role != IsFile })
+	isPartOfFolder := a.Kind == Folder && len(a.Same) > 0
+	switch {
+	case len(different) == 0 && len(a.Missing) == 0:
+		return Identical
+	case t.policy == Refuse && (len(different) > 0 || isPartOfFolder):
+		return Refused
+	case isRepeat && len(different) > 0 && len(a.Missing) > 0 && t.hasOutput(a.outputs()):
+		return KeptChanged
+	case isRepeat && len(different) > 0 && t.hasOutput(a.outputs()):
+		return nothing
+	case t.policy == Merge && t.isProtected(a):
+		return BesideProtected
+	case t.isForOtherDatabase(a):
+		return BesideEdited
+	case len(different) == 0:
+		return Written
+	case t.policy == Avoid, t.policy == Merge && a.Kind == Single && t.isEdited(a.Path):
+		return BesideEdited
+	case len(a.Kept) == 0 && all(different, t.isRoutine):
+		return Superseded
+	}
+	return BackedUp
+}
+
+// isProtected reports whether the local unit is a link, is read-only, or is of another type. An ordinary directory with
+// other files is of another type than a dataset. Otherwise a server could move any directory away by calling it one.
+func (t trees) isProtected(a *Action) bool {
+	root := t.local[a.Path]
+	switch {
+	case root.IsProtected:
+		return true
+	case root.IsDir != a.Kind.IsDir():
+		return t.exists(a.Path)
+	case root.IsDir && !IsDataset(func(name string) bool { return t.exists(a.Path + "/" + name) }):
+		return !all(a.Extra, func(p string) bool { return isIncidental(p) || t.isRemovable(a, p) })
+	}
+	return false
+}
+
+// isRemovable reports whether a path of a unit is the very one that the job has removed. A newer file is from a later
+// job, even with the same content.
+func (t trees) isRemovable(a *Action, p string) bool {
+	if t.local[p].IsDir {
+		return a.Kind.IsDir()
+	}
+	return t.received[p].IsRemovable && t.isAsReceived(p) && !t.local[p].IsNewer
+}
+
+// decideWithoutOutput is for a unit that the job has not written. It moves as a whole, or not at all.
+func (t trees) decideWithoutOutput(a *Action, different []string) Outcome {
+	switch {
+	case len(different) == 0:
+		return nothing
+	case t.policy == Own:
+		return MovedAway
+	case len(a.Kept) == 0 && all(different, func(p string) bool { return t.isRemovable(a, p) }):
+		return Removed
+	}
+	return nothing
+}
+
+// isForOtherDatabase reports whether journals come without their database, while the database here is not the version
+// that the job got. SQLite would apply them nevertheless, and so destroy the newer rows.
+func (t trees) isForOtherDatabase(a *Action) bool {
+	if a.Kind != Database || !slices.Contains(a.Kept, a.Path) || t.policy == Overwrite || t.policy == Refuse {
+		return false
+	}
+	return !all(slices.Concat(a.Changed, a.Extra, a.Kept), t.isAsReceived)
+}
+
+func (t trees) isAsReceived(p string) bool {
+	return t.received[p].SHA256 != "" && t.received[p].SHA256 == t.local[p].SHA256
+}
+
+func (t trees) isEdited(p string) bool {
+	if t.isAsReceived(p) || slices.Contains(t.received[p].Earlier, t.local[p].SHA256) {
+		return false
+	}
+	return t.received[p].SHA256 != "" || t.local[p].IsNewer
+}
+
+// isRoutine counts the directories of a dataset as routine, because their files are looked at too.
+func (t trees) isRoutine(p string) bool {
+	if t.local[p].IsDir {
+		return t.policy == Merge
+	}
+	return t.received[p].IsRoutine && t.isAsReceived(p)
+}
+
+func all[E any](list []E, holds func(E) bool) bool {
+	return !slices.ContainsFunc(list, func(e E) bool { return !holds(e) })
+}
