@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -75,20 +76,20 @@ func readScript(p string) ([]byte, error) {
 // PutEdits delivers the files of --with from a directory, and returns the directory for the files that they replace. A
 // file that is there already keeps its time, so that make sees no change.
 func (f *Folder) PutEdits(ctx context.Context, from string, files script.Folder, private []string) (backups string, _ error) {
-	var edits []Output
+	var edits []*delivery.File
 	var same []string
 	for _, file := range files {
 		target := filepath.Join(f.Dir, file.Path)
 		info, err := os.Lstat(target)
 		switch {
 		case filelist.IsFolder(file.Path):
-			edits = append(edits, Output{Name: file.Path, Original: filepath.Join(from, file.Path), IsDir: true})
+			edits = append(edits, Output(file.Path, filepath.Join(from, file.Path), 0, time.Time{}))
 		case delivery.Hash(ctx, target) == file.SHA256:
 			same = append(same, file.Path)
 		case err == nil && (!info.Mode().IsRegular() || info.Mode()&0o200 == 0):
 			return "", fmt.Errorf("%s is a symbolic link, a directory or read-only", target)
 		default:
-			edits = append(edits, Output{Name: file.Path, Original: filepath.Join(from, file.Path), Size: file.Size})
+			edits = append(edits, Output(file.Path, filepath.Join(from, file.Path), file.Size, time.Time{}))
 		}
 	}
 

@@ -15,6 +15,7 @@ import (
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/delivery"
+	"consort/shared/filelist"
 )
 
 // Folder is where a job leaves its outputs. For a row, it implements delivery.Row.
@@ -22,15 +23,6 @@ type Folder struct {
 	Dir, Job string
 	Sweep    string // of a row, whose folder belongs to its job alone
 	Modes    *Modes
-}
-
-// Output is a file or an empty directory of a job.
-type Output struct {
-	Name     string // below the Folder
-	Original string // absolute
-	IsDir    bool
-	Size     int64
-	Modified time.Time
 }
 
 // Check makes the folder, and fails if the job could not leave anything there.
@@ -74,18 +66,31 @@ func (f *Folder) Begin() (isDelivered bool, _ error) {
 // Finish implements delivery.Row.
 func (f *Folder) Finish() error { return f.mark(f.Job) }
 
-// Deliver puts outputs into the folder. The originals stay, so that an agent can repeat it after a restart. For
-// others, see delivery.Delivery.
-func (f *Folder) Deliver(ctx context.Context, outputs []Output, others ...string) (*delivery.Delivery, delivery.Report, error) {
-	d := f.delivery(ctx, outputs)
-	d.Others = others
+// Output describes a file or an empty directory of a job for Deliver. name is below the Folder, and original is absolute.
+func Output(name, original string, size int64, modified time.Time) *delivery.File {
+	return &delivery.File{Path: name, Size: size, Modified: modified, Source: original}
+}
+
+// Deliver puts outputs into the folder; the name of a directory ends with "/". The originals stay, so that an agent can
+// repeat it after a restart. For others, see delivery.Delivery.
+func (f *Folder) Deliver(ctx context.Context, outputs []*delivery.File, others ...string) (*delivery.Delivery, delivery.Report, error) {
+	d := &delivery.Delivery{Job: f.Job, Dir: f.Dir, Others: others, Durable: true}
+	d.Hash = func(file *delivery.File) string { return delivery.Hash(ctx, file.Source.(string)) }
+	d.Fetch = func(staging string, files []*delivery.File) error { return f.stageAll(ctx, staging, files) }
+	if f.Sweep != "" {
+		d.Row = f
+	}
+
 	made := newDirs{}
 	made.add(filepath.Dir(d.BackupDir()), "")
 	for _, o := range outputs {
-		if path := filepath.Join(f.Dir, o.Name); o.IsDir {
-			made.add(path, o.Original)
+		local, original := filepath.Join(f.Dir, o.Path), o.Source.(string)
+		if filelist.IsFolder(o.Path) {
+			d.Folders = append(d.Folders, path.Clean(o.Path))
+			made.add(local, original)
 		} else {
-			made.add(filepath.Dir(path), filepath.Dir(o.Original))
+			d.Files = append(d.Files, o)
+			made.add(filepath.Dir(local), filepath.Dir(original))
 		}
 	}
 
@@ -94,35 +99,18 @@ func (f *Folder) Deliver(ctx context.Context, outputs []Output, others ...string
 	return d, report, err
 }
 
-func (f *Folder) delivery(ctx context.Context, outputs []Output) *delivery.Delivery {
-	d := &delivery.Delivery{Job: f.Job, Dir: f.Dir, Durable: true}
-	if f.Sweep != "" {
-		d.Row = f
-	}
-
-	for _, o := range outputs {
-		if name := path.Clean(o.Name); o.IsDir {
-			d.Folders = append(d.Folders, name)
-		} else {
-			d.Files = append(d.Files, &delivery.File{Path: name, Size: o.Size, Modified: o.Modified, Source: o.Original})
+func (f *Folder) stageAll(ctx context.Context, staging string, files []*delivery.File) error {
+	for _, file := range files {
+		original, staged := file.Source.(string), filepath.Join(staging, file.Staged)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
 		}
-	}
-
-	d.Hash = func(file *delivery.File) string { return delivery.Hash(ctx, file.Source.(string)) }
-	d.Fetch = func(staging string, files []*delivery.File) error {
-		for _, file := range files {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			original, staged := file.Source.(string), filepath.Join(staging, file.Staged)
-			if err := stage(original, staged); err != nil {
-				return err
-			}
-			f.Modes.apply(staged, original)
+		if err := stage(original, staged); err != nil {
+			return err
 		}
-		return nil
+		f.Modes.apply(staged, original)
 	}
-	return d
+	return nil
 }
 
 func stage(original, staged string) error {

@@ -12,21 +12,18 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"consort/shared/failpoint"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
 )
 
-// This file carries out a plan. Each step is one rename, and no rename replaces a file.
+// This file carries out a plan. No rename replaces a file.
 
 // errOvertaken means that another program has written a file between the decision and the action.
 var errOvertaken = errors.New("another program keeps changing the file")
 
-// maxTries is how often a unit is planned again after it has changed.
-const maxTries = 10
-
+// apply fails with errOvertaken if the plan is not the right one any more.
 func (r *run) apply(plan []Action) error {
 	endTurn, err := takeTurn(r.ctx, r.Turns, r.Waiting)
 	if err != nil {
@@ -34,20 +31,30 @@ func (r *run) apply(plan []Action) error {
 	}
 	defer endTurn()
 
-	r.times = timesOf(r.Files, r.Started, time.Now())
-	isRemoval := func(a Action) bool { return a.Outcome == Removed || a.Outcome == MovedAway }
-	others := slices.DeleteFunc(slices.Clone(plan), isRemoval)
-	if err := r.applyActions(plan[:len(plan)-len(others)], maxTries); err != nil {
-		return err
+	if !r.isCurrent(plan) {
+		return errOvertaken
 	}
-	r.removeEmptyDirs()
-	if err := r.applyActions(r.putNewDirs(others), maxTries); err != nil {
+	rest, err := r.applyRemovals(plan)
+	if err != nil {
 		return err
 	}
 
-	planned := unitsOf(plan)
+	isWhole := map[string]bool{} // a directory that is new in Dir takes one rename
+	for _, a := range rest {
+		top, _, _ := strings.Cut(a.Path, "/")
+		if _, isTried := isWhole[top]; !isTried {
+			isWhole[top] = r.result.isDir(top) && isGone(r.local(top)) && os.Rename(r.staged(top), r.local(top)) == nil
+		}
+		if isWhole[top] {
+			r.notePlaced(Written, a.Missing)
+		} else if err := r.carryOut(a); err != nil {
+			return fmt.Errorf("write %s: %w", r.local(a.Path), err)
+		}
+		failpoint.Here("delivery-after-file")
+	}
+
 	for _, dir := range r.Folders {
-		if planned.Of(dir).Kind.IsDir() {
+		if r.units.Of(dir).Kind.IsDir() {
 			continue
 		}
 		if _, err := r.makeDir(dir); err != nil {
@@ -57,89 +64,44 @@ func (r *run) apply(plan []Action) error {
 	return nil
 }
 
-// putNewDirs delivers each directory that is new in Dir with one rename. It returns the remaining actions.
-func (r *run) putNewDirs(plan []Action) (rest []Action) {
-	byTop := map[string][]Action{}
-	for _, a := range plan {
-		top, _, _ := strings.Cut(a.Path, "/")
-		byTop[top] = append(byTop[top], a)
-	}
+func (r *run) isCurrent(plan []Action) bool {
+	return slices.EqualFunc(r.plan(), plan, func(a, b Action) bool { return reflect.DeepEqual(a, b) })
+}
 
-	isPlaced := map[string]bool{}
-	for top, actions := range byTop {
-		isNew := r.isOutputDir(top) && all(actions, func(a Action) bool { return a.Outcome == Written && a.Same == nil })
-		if !isNew || !isGone(r.local(top)) {
-			continue
-		}
-		for _, a := range actions {
-			r.dress(a)
-		}
-		isPlaced[top] = os.Rename(r.staged(top), r.local(top)) == nil // otherwise each unit gets its turn
-	}
-
+// applyRemovals returns the other actions. A name that has become free can change these.
+func (r *run) applyRemovals(plan []Action) (rest []Action, _ error) {
 	for _, a := range plan {
-		if top, _, _ := strings.Cut(a.Path, "/"); isPlaced[top] {
-			r.notePlaced(Written, a.Missing)
-		} else {
+		if a.Outcome != Removed && a.Outcome != MovedAway {
 			rest = append(rest, a)
+		} else if err := r.backUp(a, r.local(a.Path)); err != nil {
+			return nil, fmt.Errorf("move %s: %w", r.local(a.Path), err)
 		}
-	}
-	return rest
-}
-
-func (r *run) applyActions(plan []Action, tries int) error {
-	for _, a := range plan {
-		err := r.applyAction(a, tries)
-		if err != nil && tries == maxTries {
-			return fmt.Errorf("write %s: %w", r.local(a.Path), err)
-		}
-		if err != nil {
-			return err
-		}
-		failpoint.Here("delivery-after-file")
-	}
-	return nil
-}
-
-// applyAction looks at a unit again, and carries out the action if it is still the right one.
-func (r *run) applyAction(a Action, tries int) error {
-	plan := r.plan(a.paths())
-	if err := context.Cause(r.ctx); err != nil {
-		return err
-	}
-	err := errOvertaken
-	if len(plan) == 1 && reflect.DeepEqual(plan[0], a) && !r.isPartlyStaged[a.Path] {
-		err = r.carryOut(a)
-		if !errors.Is(err, errOvertaken) && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		plan = r.plan(a.paths())
-	}
-	if tries == 0 {
-		return err
 	}
 
-	for _, p := range a.Kept {
-		_ = os.Remove(r.staged(p)) // the new plan copies those that still exist
+	for _, p := range slices.Backward(slices.Sorted(slices.Values(r.Removed))) {
+		local := r.local(p)
+		if r.given(p).IsDir && !r.result.isDir(p) && isRealDir(local) && WithoutLinks(local) == local {
+			_ = os.Remove(local) // fails if the directory still has files
+		}
 	}
-	if err := r.stage(plan); err != nil {
-		return err
+	if (len(rest) < len(plan) || len(r.Removed) > 0) && !r.isCurrent(rest) {
+		return nil, errOvertaken
 	}
-	return r.applyActions(plan, tries-1)
+	return rest, nil
 }
 
 func (r *run) carryOut(a Action) error {
+	if err := context.Cause(r.ctx); err != nil {
+		return err
+	}
 	switch a.Outcome {
 	case KeptChanged:
 		r.tell(KeptChanged, r.local(a.Path))
 		return nil
-	case Removed, MovedAway:
-		return r.backUp(a, r.local(a.Path))
 	case BackedUp, Superseded:
 		return r.replace(a)
 	}
 
-	r.dress(a)
 	dir, err := r.makeDir(path.Dir(a.Path))
 	if err != nil {
 		return err
@@ -157,7 +119,6 @@ func (r *run) carryOut(a Action) error {
 
 // replace moves a unit to the backup, and puts its new version there. A link to a dataset stays a link.
 func (r *run) replace(a Action) error {
-	r.dress(a)
 	place := r.local(a.Path)
 	if a.Kind.IsDir() && slices.Contains(a.Same, a.Path) {
 		place = WithoutLinks(place)
@@ -181,25 +142,27 @@ func (r *run) replace(a Action) error {
 
 // put moves staged paths of a unit to their free names below a place. A database comes after its journals.
 func (r *run) put(a Action, paths []string, place string) error {
+	for _, p := range paths {
+		delete(r.fetched, p)
+	}
 	if a.Kind.IsDir() && slices.Contains(paths, a.Path) {
-		return moveDir(r.staged(a.Path), place)
+		if !isGone(place) {
+			return errOvertaken
+		}
+		return moveTree(r.staged(a.Path), place)
 	}
 
 	for _, p := range slices.Backward(slices.Sorted(slices.Values(paths))) {
 		to := place + filepath.FromSlash(p[len(a.Path):])
-		if r.isOutputDir(p) {
-			if err := os.MkdirAll(to, 0o777); err != nil {
-				return err
-			}
-			continue
+		var err error
+		if r.result.isDir(p) {
+			err = os.MkdirAll(to, 0o777)
+		} else if err = os.MkdirAll(filepath.Dir(to), 0o777); err == nil {
+			err = moveFile(r.staged(p), to)
 		}
-		if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
+		if err != nil {
 			return err
 		}
-		if err := moveFile(r.staged(p), to); err != nil {
-			return err
-		}
-		delete(r.fetched, p)
 	}
 	return nil
 }
@@ -212,7 +175,7 @@ func (r *run) putBeside(a Action, wanted string) error {
 			other = numbered(wanted, "."+r.Job, n)
 		}
 		isThere := all(a.outputs(), func(p string) bool {
-			return r.files[p] == nil || r.isIdentical(r.files[p], r.look(other+p[len(a.Path):]))
+			return r.result.isDir(p) || r.isIdentical(r.result[p], r.look(other+p[len(a.Path):]))
 		})
 		isFree := all(withJournals(other), func(p string) bool { return r.look(p) == nil })
 		if other == a.Path || !isThere && !isFree {
@@ -265,20 +228,10 @@ func (r *run) makeDir(dir string) (string, error) {
 	return made, nil
 }
 
-// removeEmptyDirs removes the directories that the job has removed, unless they still have files.
-func (r *run) removeEmptyDirs() {
-	for _, p := range slices.Backward(slices.Sorted(slices.Values(r.Removed))) {
-		local := r.local(p)
-		if r.given(p).IsDir && !r.isOutputDir(p) && isRealDir(local) && WithoutLinks(local) == local {
-			_ = os.Remove(local)
-		}
-	}
-}
-
 func (r *run) notePlaced(o Outcome, paths []string) {
 	for _, p := range paths {
-		f := r.files[p]
-		if f == nil {
+		f := r.result[p]
+		if f.Role != IsFile || r.report.Placed[f] != nothing {
 			continue
 		}
 		r.report.Placed[f] = o

@@ -36,7 +36,9 @@ func (r *run) backUp(a Action, place string) error {
 	if a.Kind == Database {
 		suffixes = slices.DeleteFunc(withJournals(""), func(suffix string) bool { return isGone(place + suffix) })
 	}
-	routine := r.routineBackup(a)
+	if len(suffixes) == 0 || r.hasChanged(a) {
+		return errOvertaken
+	}
 	to, err := r.backupPath(a.Path, suffixes)
 	if err != nil {
 		return fmt.Errorf("keep the previous version: %w", err)
@@ -51,10 +53,32 @@ func (r *run) backUp(a Action, place string) error {
 		}
 	}
 	r.report.Gone = append(r.report.Gone, a.Extra...)
-	if a.Outcome == Superseded {
-		r.report.Routine[a.Path] = Backup{to, routine}
+	for _, p := range a.Extra { // a program would read fill values instead of such a chunk
+		if a.Outcome == BackedUp && a.Kind.IsDir() && !r.IsPlain && r.given(p).SHA256 == "" && !isIncidental(p) {
+			r.tell(MovedAway, to+filepath.FromSlash(p[len(a.Path):]))
+		}
 	}
+	if a.Outcome != Superseded {
+		return nil
+	}
+
+	sums := map[string]string{}
+	for _, p := range slices.Concat(a.Changed, a.Extra) {
+		sums[p[len(a.Path):]] = r.given(p).SHA256
+	}
+	for _, p := range a.Same {
+		sums[p[len(a.Path):]] = r.result[p].SHA256
+	}
+	r.report.Routine[a.Path] = Backup{to, digest(sums)}
 	return nil
+}
+
+// hasChanged reports whether another program has written a file of a unit since the last look.
+func (r *run) hasChanged(a Action) bool {
+	return slices.ContainsFunc(slices.Concat(a.Same, a.Changed, a.Extra), func(p string) bool {
+		seen := r.known[p]
+		return seen != nil && seen.sha256 != "" && r.look(p) != seen
+	})
 }
 
 // backupRoot returns the directory that BackupDir has for a delivery of the job, counted from 1.
@@ -81,7 +105,6 @@ func (r *run) backupPath(p string, suffixes []string) (string, error) {
 		suffixes = withJournals("")
 	}
 
-	r.repeat = max(r.repeat, 1)
 	isTaken := func(suffix string) bool {
 		return !isGone(filepath.Join(r.backupRoot(r.repeat), filepath.Join(mirrored...)) + suffix)
 	}
@@ -124,23 +147,6 @@ func mirrorDir(original, mirror string) error {
 type Backup struct {
 	Path   string `json:"path"`   // absolute
 	Digest string `json:"digest"` // of the names and the contents of its files
-}
-
-// routineBackup returns Backup.Digest for a unit that is Superseded.
-func (r *run) routineBackup(a Action) string {
-	if a.Outcome != Superseded {
-		return ""
-	}
-	sums := map[string]string{}
-	for _, p := range slices.Concat(a.Changed, a.Extra) {
-		sums[p[len(a.Path):]] = r.given(p).SHA256
-	}
-	for _, p := range a.Same {
-		if f := r.files[p]; f != nil {
-			sums[p[len(a.Path):]] = f.SHA256
-		}
-	}
-	return digest(sums)
 }
 
 // digest takes the SHA-256 of files by what follows the path of their unit. It leaves out directories.

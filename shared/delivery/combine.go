@@ -15,15 +15,26 @@ import (
 
 // Task is the result of one task. Its paths are those of a Delivery.
 type Task struct {
-	Job   string // its id
-	Files []*File
-	// Received has the SHA-256 of the files in stores that the task got. It is nil if that is not known any more.
-	Received map[string]string
+	Job      string // its id
+	Files    []*File
+	Received Stores // as the task got them
+	// IsMergedAgain means that its stores are no repeats, even if all their files are.
+	IsMergedAgain bool
 }
+
+// Stores has the SHA-256 of the files in Zarr stores, by the path of the store and then by that of the file.
+type Stores map[string]map[string]string
 
 // HasWritten compares contents if the agent has not said what the task has done. f may be nil.
 func (t *Task) HasWritten(f *File) bool {
-	return f != nil && (f.Change == siteapi.Written || f.Change == "" && f.SHA256 != t.Received[f.Path])
+	if f == nil || f.Change != "" {
+		return f != nil && f.Change == siteapi.Written
+	}
+	dir := f.Path
+	for t.Received[dir] == nil && dir != "." {
+		dir = path.Dir(dir)
+	}
+	return f.SHA256 != t.Received[dir][f.Path]
 }
 
 // Conflict is a way in which tasks disagree about a path.
@@ -52,8 +63,8 @@ type version struct {
 }
 
 // Combine merges tasks that have written different paths. In a conflict, the task that is later in the list wins.
-// newest has the SHA-256 of the files in stores that the user has submitted last, as with --only-failed.
-func Combine(tasks []Task, newest map[string]string) Combined {
+// newest has the stores that the user has submitted last, as with --only-failed.
+func Combine(tasks []Task, newest Stores) Combined {
 	var paths []string
 	for _, t := range tasks {
 		for _, f := range t.Files {
@@ -78,7 +89,7 @@ func Combine(tasks []Task, newest map[string]string) Combined {
 	c := Combined{Conflicts: map[Conflict][]string{}}
 	for unit, all := range versions {
 		if unit.Kind == Store {
-			c.mergeStore(unit, all, below(newest, unit.Path))
+			c.mergeStore(unit, all, newest[unit.Path])
 		} else {
 			c.choose(unit, all)
 		}
@@ -122,34 +133,26 @@ func (v version) isOfReader(unit Unit) bool {
 	return true
 }
 
-// displace keeps a version that does not get its path. An earlier delivery has kept a repeated file already.
+// displace keeps a version that does not get its path.
 func (c *Combined) displace(f *File, to string) {
-	if f.IsRepeat {
-		return
-	}
 	other := *f
-	other.Path = to
+	other.Path, other.IsRepeat = to, false
 	c.Displaced = append(c.Displaced, &other)
 }
 
-// mergeStore applies the changes of all tasks to the store that was submitted last.
+// mergeStore applies the changes of all tasks to the store that was submitted last. A written chunk always counts. A
+// removal or written metadata does not count if the user has submitted another content since, as after a resize.
 func (c *Combined) mergeStore(unit Unit, versions []version, submitted map[string]string) {
-	merged := baseOf(unit, versions, submitted)
-	isOutdated := func(v version, p string) bool { // the user has submitted another content since
-		return len(submitted) > 0 && v.task.Received != nil && submitted[p] != v.task.Received[p]
+	base := baseOf(unit, versions, submitted)
+	isOutdated := func(v version, p string) bool {
+		return submitted != nil && submitted[p] != v.task.Received[unit.Path][p]
 	}
-
-	for _, v := range versions {
-		for p := range v.removed(unit) {
-			if !isOutdated(v, p) {
-				delete(merged, p)
-			}
-		}
-	}
+	merged := maps.Clone(base)
 	isWritten := map[string]bool{}
-	for _, v := range versions { // a write wins over a removal
+	for _, v := range versions {
 		for p, f := range v.files {
-			if v.task.HasWritten(f) && !isOutdated(v, p) {
+			isMetadata := IsStoreMark(path.Base(p)) || IsMetadata(path.Base(p))
+			if v.task.HasWritten(f) && !(isMetadata && isOutdated(v, p)) {
 				merged[p] = f.SHA256
 				isWritten[p] = true
 			}
@@ -157,26 +160,34 @@ func (c *Combined) mergeStore(unit Unit, versions []version, submitted map[strin
 	}
 
 	for _, v := range versions {
-		for p := range v.removed(unit) {
-			if isWritten[p] && !isOutdated(v, p) && !v.task.HasWritten(v.layoutOf(p)) { // or it has created the store anew
+		isComplete := v.layoutOf(unit.Path+"/") != nil
+		for p := range base {
+			isRemoved := isComplete && v.files[p] == nil && !isOutdated(v, p)
+			if isRemoved && !isWritten[p] {
+				delete(merged, p)
+			} else if isRemoved && !v.task.HasWritten(v.layoutOf(p)) { // unless it has created the store anew
 				c.Conflicts[Contested] = append(c.Conflicts[Contested], p)
 			}
 		}
+	}
+	for _, v := range versions {
 		for p, f := range v.files {
-			c.checkFile(v, f, merged, isOutdated(v, p))
+			if isWritten[p] || !isOutdated(v, p) {
+				c.checkFile(v, f, merged)
+			}
 		}
 	}
-	c.addStore(merged, versions)
+	c.addStore(merged, isWritten, versions)
 }
 
 // baseOf returns the store without the tasks' changes. Tasks can also get a store from another job.
 func baseOf(unit Unit, versions []version, submitted map[string]string) map[string]string {
-	base := maps.Clone(submitted)
-	if len(base) > 0 {
-		return base
+	if submitted != nil {
+		return submitted
 	}
+	base := map[string]string{}
 	for _, v := range versions {
-		maps.Copy(base, below(v.task.Received, unit.Path))
+		maps.Copy(base, v.task.Received[unit.Path])
 		for p, f := range v.files {
 			if !v.task.HasWritten(f) {
 				base[p] = f.SHA256
@@ -187,55 +198,44 @@ func baseOf(unit Unit, versions []version, submitted map[string]string) map[stri
 }
 
 // checkFile compares a file that a task has returned with the merged store.
-func (c *Combined) checkFile(v version, f *File, merged map[string]string, isOutdated bool) {
-	isInStore := merged[f.Path] == f.SHA256
-	if !v.task.HasWritten(f) {
-		if !isInStore && !isOutdated && f.Change == "" {
-			c.Conflicts[Doubt] = append(c.Conflicts[Doubt], f.Path)
-		}
-		return
-	}
-
-	if layout := v.layoutOf(f.Path); layout != nil && merged[layout.Path] != layout.SHA256 {
+func (c *Combined) checkFile(v version, f *File, merged map[string]string) {
+	isWritten := v.task.HasWritten(f)
+	if layout := v.layoutOf(f.Path); isWritten && layout != nil && merged[layout.Path] != layout.SHA256 {
 		c.Conflicts[Layout] = append(c.Conflicts[Layout], layout.Path)
 	}
-	if !isInStore { // next to the store, it would look like another store
+
+	switch {
+	case merged[f.Path] == f.SHA256:
+	case isWritten: // next to the store, the file would look like another store
 		below := strings.ReplaceAll("/"+f.Path, "/..", "/"+script.OutsideDir)
 		c.displace(f, path.Join(ReplacedDir, v.task.Job+"-own", below))
-	}
-	if !isInStore && !(isOutdated && f.IsRepeat) {
 		c.Conflicts[Contested] = append(c.Conflicts[Contested], f.Path)
+	case f.Change == "":
+		c.Conflicts[Doubt] = append(c.Conflicts[Doubt], f.Path)
 	}
 }
 
 // addStore finds a task's file for each path of a merged store. The store is a repeat only if all its versions are.
-func (c *Combined) addStore(merged map[string]string, versions []version) {
+func (c *Combined) addStore(merged map[string]string, isWritten map[string]bool, versions []version) {
 	sources := map[string]*File{}
 	isRepeat := true
 	for _, v := range versions {
 		for p, f := range v.files {
-			isRepeat = isRepeat && f.IsRepeat
-			if f.SHA256 == merged[p] && (sources[p] == nil || sources[p].Source == nil || v.task.HasWritten(f)) {
+			isRepeat = isRepeat && f.IsRepeat && !v.task.IsMergedAgain
+			if f.SHA256 == merged[p] && (sources[p] == nil || v.task.HasWritten(f)) {
 				sources[p] = f
 			}
 		}
 	}
 
 	for p, sum := range merged {
-		f := *cmp.Or(sources[p], &File{Path: p, SHA256: sum, Change: siteapi.PassedOn})
+		f := *cmp.Or(sources[p], &File{Path: p, SHA256: sum})
 		f.IsRepeat = isRepeat
+		if !isWritten[p] { // an older agent has not said so
+			f.Change = siteapi.PassedOn
+		}
 		c.Files = append(c.Files, &f)
 	}
-}
-
-// removed returns the files that a task has received in a store, and that its complete copy of the store lacks.
-func (v version) removed(unit Unit) map[string]string {
-	if v.layoutOf(unit.Path+"/") == nil {
-		return nil
-	}
-	removed := below(v.task.Received, unit.Path)
-	maps.DeleteFunc(removed, func(p, _ string) bool { return v.files[p] != nil })
-	return removed
 }
 
 // layoutOf returns the nearest metadata file above a path in the task's copy of a store, or nil.
@@ -248,14 +248,4 @@ func (v version) layoutOf(p string) *File {
 		}
 	}
 	return nil
-}
-
-func below(sums map[string]string, dir string) map[string]string {
-	found := map[string]string{}
-	for p, sum := range sums {
-		if strings.HasPrefix(p, dir+"/") {
-			found[p] = sum
-		}
-	}
-	return found
 }

@@ -13,7 +13,7 @@ import (
 // newTask reads files as PATH=CONTENT if they are written, PATH~CONTENT if they are passed on, and PATH?CONTENT if an
 // older agent has sent them.
 func newTask(name, received, files string) Task {
-	task := Task{Job: name, Received: sumsOf(received)}
+	task := Task{Job: name, Received: storesOf(received)}
 	for text := range strings.FieldsSeq(files) {
 		i := strings.IndexAny(text, "=~?")
 		change := map[byte]siteapi.Change{'=': siteapi.Written, '~': siteapi.PassedOn}[text[i]]
@@ -22,13 +22,16 @@ func newTask(name, received, files string) Task {
 	return task
 }
 
-func sumsOf(files string) map[string]string {
+func storesOf(files string) Stores {
+	if files == "" {
+		return nil
+	}
 	sums := map[string]string{}
 	for text := range strings.FieldsSeq(files) {
 		p, content, _ := strings.Cut(text, "=")
 		sums[p] = content
 	}
-	return sums
+	return Stores{"z": sums}
 }
 
 func TestCombine(t *testing.T) {
@@ -81,6 +84,14 @@ func TestCombine(t *testing.T) {
 			want: "z/.zarray=m z/0=a z/1=b",
 		},
 		{
+			name: "removed in the store of another job", first: "z/.zarray~m z/1~old", second: "z/.zarray~m z/0~old z/1=b",
+			want: "z/.zarray=m z/1=b",
+		},
+		{
+			name: "submitted with other chunks", received: store, newest: "z/.zarray=m z/0=new z/1=new",
+			first: "z/.zarray~m z/0=a z/1~old", want: "z/.zarray=m z/0=a z/1=new",
+		},
+		{
 			name: "submitted again", received: store, newest: "z/.zarray=m z/0=a z/1=mine z/2=failed",
 			first: "z/.zarray~m z/0=a z/1~old", want: "z/.zarray=m z/0=a z/1=mine z/2=failed",
 		},
@@ -94,7 +105,7 @@ func TestCombine(t *testing.T) {
 			return strings.Join(all, " ")
 		}
 		tasks := []Task{newTask("first", c.received, c.first), newTask("second", c.received, c.second)}
-		got := Combine(tasks, sumsOf(cmp.Or(c.newest, c.received)))
+		got := Combine(tasks, storesOf(cmp.Or(c.newest, c.received)))
 		if show(got.Files) != c.want || show(got.Displaced) != c.displaced || !maps.EqualFunc(got.Conflicts, c.conflicts, slices.Equal) {
 			t.Errorf("%s: got %q, %q displaced and the conflicts %v; want %q, %q and %v",
 				c.name, show(got.Files), show(got.Displaced), got.Conflicts, c.want, c.displaced, c.conflicts)

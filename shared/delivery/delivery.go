@@ -6,8 +6,12 @@ package delivery
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -44,7 +48,7 @@ type Delivery struct {
 	Hash func(*File) string
 	// Received returns what is known about a path. It may be nil.
 	Received func(path string) Given
-	// IsInProject means that most files in Dir and above it have nothing to do with the job, so they are no leftovers.
+	// IsInProject means that most files in Dir have nothing to do with the job, so they are no leftovers.
 	IsInProject bool
 	// Remembered returns the SHA-256 of an existing file without reading it, or "". It gets an absolute path, and may be
 	// nil. Its answer can only leave a file in place.
@@ -76,8 +80,10 @@ type File struct {
 	Change   siteapi.Change
 	// IsRepeat means that this output of this job was delivered here before. The user's later changes then stay.
 	IsRepeat bool
-	Source   any    // tells Fetch where the content is
-	Staged   string // set by Run
+	Source   any // tells Fetch where the content is
+
+	Role   Role   // set by Run
+	Staged string // likewise
 }
 
 // Row is the marker that says which job's files the directory of a row has. Its methods are called under the lock.
@@ -89,31 +95,32 @@ type Row interface {
 	Finish() error
 }
 
+// ErrRefused means that the policy Refuse has met a different local unit.
+var ErrRefused = errors.New("a file with different content already exists")
+
 // run is one call of Run.
 type run struct {
 	*Delivery
 	ctx    context.Context
 	policy Policy
+	result Result
+	units  Units // of the result
 	report Report
 
-	files   map[string]*File
-	roles   map[string]Role      // of all paths of the result
 	known   map[string]*existing // saves reading a file twice
+	stageID string               // see stagedName
 	fetched map[string]bool      // the files whose content is in the staging directory
 	times   map[*File]time.Time  // that the files get here
 	repeat  int                  // see backupRoot
-
-	isPartlyStaged map[string]bool // by the path of a unit
 }
 
 // Run delivers the files. It can be repeated after an error or a crash. The report is also valid with an error.
 func (d *Delivery) Run(ctx context.Context) (Report, error) {
-	r := &run{Delivery: d, ctx: ctx, policy: d.Policy, known: map[string]*existing{}, fetched: map[string]bool{}}
-	r.isPartlyStaged = map[string]bool{}
+	r := &run{Delivery: d, ctx: ctx, policy: d.Policy, known: map[string]*existing{}, fetched: map[string]bool{}, repeat: 1}
 	r.report = Report{Paths: map[Outcome][]string{}, Placed: map[*File]Outcome{}, Routine: map[string]Backup{}}
 	r.listResult()
+	r.nameLeftovers()
 	if len(d.Files)+len(d.Folders)+len(d.Whole)+len(d.Removed) == 0 && d.Row == nil { // Dir need not be writable
-		r.nameLeftovers(nil)
 		return r.report, nil
 	}
 
@@ -123,67 +130,73 @@ func (d *Delivery) Run(ctx context.Context) (Report, error) {
 	}
 	defer unlock()
 
-	err = r.merge()
-	return r.report, err
+	for _, step := range []func() error{r.begin, r.merge, r.finish} {
+		if err := step(); err != nil {
+			return r.report, err
+		}
+	}
+	return r.report, nil
 }
 
-// merge gets all content before it touches a file, so that a broken connection or a full disk changes nothing.
-func (r *run) merge() error {
-	if err := r.begin(); err != nil {
-		return err
+// merge gets all content before it touches a file, so that a broken connection or a full disk changes nothing. If
+// another program changes a unit meanwhile, it plans again.
+func (r *run) merge() (err error) {
+	const tries = 10
+	for range tries {
+		plan := r.plan()
+		if err = r.stage(plan); err == nil {
+			err = r.apply(plan)
+		}
+		if !errors.Is(err, errOvertaken) && !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
 	}
-	plan := r.plan(r.allPaths())
-	if err := r.stageAll(plan); err != nil {
-		return err
-	}
-	r.nameLeftovers(plan)
-	if err := r.apply(plan); err != nil {
-		return err
-	}
-	return r.finish()
+	return err
 }
 
-// listResult fills files and roles. If two outputs need one path, the earlier file gets another name.
+// listResult fills result and units. If two outputs need one path, the earlier file gets another name.
 func (r *run) listResult() {
-	r.roles = map[string]Role{}
+	r.result = make(Result, len(r.Files))
 	addDirs := func(dir string) {
-		for ; path.Base(dir) != ".." && dir != "." && r.roles[dir] != IsDir; dir = path.Dir(dir) {
-			r.roles[dir] = IsDir
+		for ; path.Base(dir) != ".." && dir != "." && !r.result.isDir(dir); dir = path.Dir(dir) {
+			r.result[dir] = &File{Role: IsDir}
 		}
 	}
 	for _, p := range slices.Concat(r.Others, r.LeftOut) {
-		r.roles[p] = Stays
+		r.result[p] = &File{Role: Stays}
 	}
-	for _, dir := range slices.Concat(r.Folders, r.Whole) {
+	for _, dir := range r.Folders {
 		addDirs(dir)
+	}
+	for _, dir := range r.Whole {
+		addDirs(dir)
+		r.result[dir] = &File{Role: IsFolder}
 	}
 	for _, f := range r.Files {
 		addDirs(path.Dir(f.Path))
 	}
-	for _, dir := range r.Whole {
-		r.roles[dir] = IsFolder
-	}
 
-	r.files = make(map[string]*File, len(r.Files))
+	content := sha256.New()
 	for _, f := range slices.Backward(r.Files) {
 		wanted := f.Path
-		for n := 1; r.isOutput(f.Path); n++ {
+		for n := 1; r.result.isOutput(f.Path); n++ {
 			f.Path = numbered(wanted, "."+r.Job, n)
 		}
-		f.Staged = stagedName(f.Path)
-		r.files[f.Path] = f
-		r.roles[f.Path] = IsFile
+		f.Role = IsFile
+		r.result[f.Path] = f
+		fmt.Fprintln(content, f.Path, f.SHA256)
 	}
+	r.stageID = hex.EncodeToString(content.Sum(nil)[:4])
+	r.units = r.result.units(nil)
 }
-
-func (r *run) isOutput(p string) bool { return r.roles[p] != 0 && r.roles[p] != Stays }
-
-func (r *run) isOutputDir(p string) bool { return r.roles[p] == IsDir || r.roles[p] == IsFolder }
 
 // local returns the absolute path.
 func (d *Delivery) local(p string) string { return filepath.Join(d.Dir, p) }
 
 func (r *run) begin() error {
+	if !isGone(r.staging()) && !isGone(r.BackupDir()) { // an interrupted delivery could not announce its backups
+		r.tell(BackedUp, r.BackupDir())
+	}
 	if r.Row == nil {
 		return r.checkLinks()
 	}
@@ -197,33 +210,25 @@ func (r *run) begin() error {
 
 // checkLinks fails if a plain delivery would have to leave Dir, or to rename one of its directories.
 func (r *run) checkLinks() error {
-	if !r.IsPlain {
-		return nil
-	}
-	root, err := os.OpenRoot(r.Dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-
-	folders := Units{}
-	for _, dir := range r.Whole {
-		folders[dir] = Folder
-	}
-	for dir, role := range r.roles {
-		if role != IsDir || folders.Of(dir).Kind == Folder || isGone(r.local(dir)) {
+	for dir := range r.result {
+		if !r.IsPlain || !r.result.isDir(dir) || r.units.Of(dir).Kind.IsDir() || isGone(r.local(dir)) {
 			continue
 		}
-		if _, err := root.Stat(dir + "/."); err != nil {
+		inside, err := os.OpenInRoot(r.Dir, dir+"/.")
+		if err != nil {
 			return fmt.Errorf("create the directory %s: %w", r.local(dir), err)
 		}
+		inside.Close()
 	}
 	return nil
 }
 
 func (r *run) finish() error {
-	if r.Durable {
-		if err := r.syncDirs(); err != nil {
+	for _, dir := range r.outputDirs() {
+		if !r.Durable || !isDir(r.local(dir)) {
+			continue
+		}
+		if err := atomicfile.SyncDir(r.local(dir)); err != nil {
 			return err
 		}
 	}
@@ -235,16 +240,11 @@ func (r *run) finish() error {
 	return os.RemoveAll(r.staging())
 }
 
-func (r *run) syncDirs() error {
-	for dir := range r.roles {
-		if !r.isOutputDir(dir) || !isDir(r.local(dir)) {
-			continue
-		}
-		if err := atomicfile.SyncDir(r.local(dir)); err != nil {
-			return err
-		}
-	}
-	return atomicfile.SyncDir(r.Dir)
+// outputDirs returns Dir and the directories of the result, each before those that it contains.
+func (r *run) outputDirs() []string {
+	dirs := slices.DeleteFunc(slices.Collect(maps.Keys(r.result)), func(p string) bool { return !r.result.isDir(p) })
+	slices.Sort(dirs)
+	return slices.Insert(dirs, 0, ".")
 }
 
 func (r *run) tell(o Outcome, local string) { r.report.Paths[o] = append(r.report.Paths[o], local) }

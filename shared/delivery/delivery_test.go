@@ -63,7 +63,7 @@ func TestDelivery(t *testing.T) {
 		},
 		{
 			"other files in the staging directory",
-			"mkdir -p .consort-j.part/up-0/z/0; cd .consort-j.part/up-0/z; touch 7 .consort-1.part 0/a", "",
+			"mkdir -p .consort-j.part/other/0/z/0; cd .consort-j.part/other/0/z; touch 7 .consort-1.part 0/a", "",
 			"z/.zarray=m z/0=1", "z/.zarray=m z/0=1",
 		},
 	} {
@@ -139,6 +139,22 @@ func TestOrderWithWrongClocks(t *testing.T) {
 	}
 }
 
+func TestDatasetKeepsItsAccess(t *testing.T) {
+	dir := WithoutLinks(t.TempDir())
+	const before = `cd "$0"; mkdir real; ln -s real z; printf m >z/.zarray; printf 0 >z/0; printf c >cal; ln -s ../cal z/f
+		chgrp 100 real z/0 z/.zarray 2>/dev/null || true; chmod 2770 real; chmod 640 z/0; `
+	const show = `cd "$0"; stat -c '%n %a %g %F' z real z/0 z/.zarray z/f`
+	want, err := exec.Command("sh", "-ec", before+show, dir).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, want)
+	}
+
+	_, err = newDelivery(dir, "", "z/.zarray=m z/0=1 z/f=c").Run(t.Context())
+	if got, _ := exec.Command("sh", "-ec", show, dir).CombinedOutput(); err != nil || string(got) != string(want) {
+		t.Errorf("got the error %v and\n%swant\n%s", err, got, want)
+	}
+}
+
 // TestDisturbed lets something else change a store at each comparison of a file. The delivery must leave exactly its own
 // store.
 func TestDisturbed(t *testing.T) {
@@ -194,7 +210,7 @@ func TestDisturbed(t *testing.T) {
 // TestTurns starts a delivery into the parent directory while the first one changes its store.
 func TestTurns(t *testing.T) {
 	top := WithoutLinks(t.TempDir())
-	inner := newDelivery(filepath.Join(top, "sub"), "", "z/0=a z/1=a z/zarr.json=m last=1")
+	inner := newDelivery(filepath.Join(top, "sub"), "", "z/0=a z/1=a z/zarr.json=m zz=1")
 	outer := newDelivery(top, "", "sub/z/0=b sub/z/zarr.json=m")
 	outer.Job = "outer"
 	inner.Turns = t.TempDir()

@@ -5,66 +5,43 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"consort/shared/filelist"
 )
 
 // This file reads from the disk what Plan needs to know.
 
-// allPaths returns the paths about which a delivery decides.
-func (r *run) allPaths() []string {
-	paths := slices.Clone(r.Removed)
-	for p := range r.roles {
-		if r.isOutput(p) {
-			paths = append(paths, p)
-		}
-	}
-	if r.policy == Own {
-		paths = append(paths, r.strangers(".")...)
-	}
-	return paths
-}
-
-// strangers returns the topmost paths below a directory that the result does not have.
-func (r *run) strangers(dir string) (paths []string) {
+// notInResult returns the topmost paths below a directory that the result does not have.
+func (r *run) notInResult(dir string) (paths []string) {
 	entries, _ := os.ReadDir(r.local(dir)) // writing into such a directory fails later
 	for _, e := range entries {
 		p := path.Join(dir, e.Name())
 		switch {
-		case r.isOutputDir(p) && e.IsDir():
-			paths = append(paths, r.strangers(p)...)
-		case !r.isOutput(p) && !isOwn(e.Name()):
+		case r.result.isDir(p) && e.IsDir():
+			paths = append(paths, r.notInResult(p)...)
+		case !r.result.isOutput(p) && !isOwn(e.Name()):
 			paths = append(paths, p)
 		}
 	}
 	return paths
 }
 
-// plan looks at some paths and at the rest of their units, and calls Plan.
-func (r *run) plan(paths []string) []Action {
-	local := r.survey(paths)
-	received := map[string]Given{}
-	result := make(map[string]Output, len(paths))
+// plan looks at the disk, and calls Plan.
+func (r *run) plan() []Action {
+	local := r.survey()
+	received := make(map[string]Given, len(local))
 	for p := range local {
 		received[p] = r.given(p)
-		if r.stays(p) {
-			result[p] = Output{Role: Stays}
-		}
 	}
-
-	for _, p := range paths {
-		if f := r.files[p]; f != nil {
-			result[p] = Output{IsFile, f.SHA256, f.IsRepeat}
-		} else if r.isOutput(p) {
-			result[p] = Output{Role: r.roles[p]}
-		}
-	}
-	return Plan(received, result, local, r.policy)
+	return Plan(received, r.result, local, r.policy)
 }
 
 func (r *run) given(p string) Given {
@@ -74,63 +51,58 @@ func (r *run) given(p string) Given {
 	return r.Received(p)
 }
 
-// stays reports whether a path, or a directory above it, has the role Stays.
-func (r *run) stays(p string) bool {
-	for r.roles[p] == 0 && p != "." {
-		p = path.Dir(p)
+// survey returns what is at the paths of the result and at the removed ones, with the rest of their units.
+func (r *run) survey() map[string]Local {
+	paths := slices.Clone(r.Removed)
+	for p := range r.result {
+		if r.result.isOutput(p) {
+			paths = append(paths, p)
+		}
 	}
-	return r.roles[p] == Stays
-}
+	if r.policy == Own {
+		paths = append(paths, r.notInResult(".")...)
+	}
 
-// survey returns what is at some paths, with all that is in their datasets and the journals of their databases.
-func (r *run) survey(paths []string) map[string]Local {
 	local := map[string]Local{}
-	units := FindUnits(paths)
-	isAsked := map[string]bool{}
-	for _, p := range paths {
-		if r.isOutputDir(p) {
-			isAsked[p] = true
-		}
-		if r.roles[p] == IsFolder {
-			units[p] = Folder
-		}
-	}
-
-	surveyed := Units{}
-	for _, dir := range slices.Sorted(maps.Keys(units)) {
-		isWhole := units[dir].IsDir() && (isAsked[dir] || !r.isOutputDir(dir)) // not if only its metadata is asked for
-		if isWhole && surveyed.Of(dir).Kind == Single {
-			r.surveyDataset(dir, local)
-			surveyed[dir] = units[dir]
-		}
-	}
-
+	units := r.result.units(r.Removed)
 	hasDir := map[string]bool{}
 	for _, p := range paths {
-		dir := path.Dir(p)
-		if _, isKnown := hasDir[dir]; !isKnown {
-			hasDir[dir] = isDir(r.local(dir))
+		unit := units.Of(p)
+		dir := path.Dir(unit.Path)
+		if _, isListed := hasDir[dir]; !isListed {
+			hasDir[dir] = r.surveyJournals(dir, local)
 		}
-		if hasDir[dir] && surveyed.Of(p).Kind == Single {
+		switch _, isKnown := local[unit.Path]; {
+		case !hasDir[dir]:
+		case !unit.Kind.IsDir():
 			r.surveyFile(p, local)
+			r.surveyFile(cmp.Or(DatabaseOf(p), p), local)
+		case !isKnown:
+			r.surveyDataset(unit.Path, local)
 		}
 	}
 	return local
 }
 
+// surveyJournals adds the journals in a directory whose database or other journal is an output, or was removed. It
+// returns false if there is no such directory.
+func (r *run) surveyJournals(dir string, local map[string]Local) bool {
+	entries, err := os.ReadDir(r.local(dir))
+	for _, e := range entries {
+		database := DatabaseOf(path.Join(dir, e.Name()))
+		if database != "" && (r.given(database).IsRemovable || slices.ContainsFunc(withJournals(database), r.result.isFile)) {
+			r.surveyFile(path.Join(dir, e.Name()), local)
+		}
+	}
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // surveyDataset follows a link to the dataset, which people use to keep a large one on another disk.
 func (r *run) surveyDataset(dir string, local map[string]Local) {
-	root := r.look(dir)
-	if root == nil {
-		return
-	}
-	info := root.info
-	if target, err := os.Stat(root.path); err == nil && r.policy != Own && !r.IsPlain {
-		info = target
-	}
-
-	if !info.IsDir() {
-		local[dir] = r.describe(dir, root)
+	info, err := os.Stat(r.local(dir))
+	followsLinks := r.policy != Own && !r.IsPlain
+	if err != nil || !info.IsDir() || !followsLinks && !isRealDir(r.local(dir)) {
+		r.surveyFile(dir, local)
 		return
 	}
 	local[dir] = Local{IsDir: true, IsProtected: isReadOnly(info)}
@@ -144,53 +116,44 @@ func (r *run) surveyTree(dir string, local map[string]Local) {
 		local[dir] = Local{IsProtected: true}
 		return
 	}
-	if _, isRoot := local[dir]; !isRoot && (len(entries) == 0 || r.isOutput(dir)) {
+	if _, isRoot := local[dir]; !isRoot && (len(entries) == 0 || r.result.isOutput(dir) || r.result.stays(dir)) {
 		local[dir] = Local{IsDir: true}
 	}
 
 	for _, e := range entries {
-		p := dir + "/" + e.Name()
 		if e.IsDir() {
-			r.surveyTree(p, local)
-		} else if old := r.look(p); old != nil {
-			local[p] = r.describe(p, old)
+			r.surveyTree(dir+"/"+e.Name(), local)
+		} else {
+			r.surveyFile(dir+"/"+e.Name(), local)
 		}
 	}
 }
 
-// surveyFile adds a path, and the files that would form a database with it.
+// surveyFile reads a file only if its content can matter.
 func (r *run) surveyFile(p string, local map[string]Local) {
-	for _, other := range withJournals(cmp.Or(DatabaseOf(p), p)) {
-		old := r.look(other)
-		_, isKnown := local[other]
-		if old != nil && !isKnown && (other == p || !old.info.IsDir() && !r.isOutputDir(p)) {
-			local[other] = r.describe(other, old)
-		}
+	if _, isKnown := local[p]; isKnown {
+		return
 	}
-}
+	old := r.look(p)
+	if old == nil {
+		return
+	}
 
-// describe reads a file only if its content can matter.
-func (r *run) describe(p string, old *existing) Local {
 	here := Local{
 		IsDir:       old.info.IsDir(),
 		IsProtected: !old.info.IsDir() && !old.info.Mode().IsRegular() || isReadOnly(old.info),
-		IsNewer:     r.isNewer(old.info),
+		IsNewer:     !r.Started.IsZero() && old.info.ModTime().After(r.Started),
 	}
-	given := r.given(p)
-	switch f := r.files[p]; {
-	case f != nil && r.isIdentical(f, old):
-		here.SHA256 = f.SHA256
+	switch given := r.given(p); {
+	case r.result.isFile(p) && r.isIdentical(r.result[p], old):
+		here.SHA256 = r.result[p].SHA256
 	case given.SHA256 != "" || given.Earlier != nil:
 		here.SHA256 = old.hash(r.ctx)
 	}
-	return here
+	local[p] = here
 }
 
 func isReadOnly(info fs.FileInfo) bool { return info.Mode()&0o200 == 0 }
-
-func (r *run) isNewer(info fs.FileInfo) bool {
-	return !r.Started.IsZero() && info.ModTime().After(r.Started)
-}
 
 func (r *run) isIdentical(f *File, old *existing) bool {
 	if old == nil || r.IsPlain && !old.info.Mode().IsRegular() {
@@ -209,6 +172,33 @@ func (r *run) isIdentical(f *File, old *existing) bool {
 	}
 	isRemembered := old.sha256 == "" && r.Remembered != nil && f.SHA256 == r.Remembered(old.path)
 	return isRemembered || f.SHA256 == old.hash(r.ctx)
+}
+
+// nameLeftovers reports the files next to the outputs that the job has neither received nor written, so that they do
+// not pass for its results.
+func (r *run) nameLeftovers() {
+	isUsed := map[string]bool{}
+	for _, p := range r.Others {
+		for ; !isUsed[p]; p = path.Dir(p) {
+			isUsed[p] = true
+		}
+	}
+
+	for _, dir := range r.outputDirs() {
+		if r.policy != Merge || r.Row != nil || r.IsInProject && dir == "." || r.units.Of(dir).Kind.IsDir() {
+			continue
+		}
+		entries, _ := os.ReadDir(r.local(dir)) // most directories are new
+		for _, e := range entries {
+			p := path.Join(dir, e.Name())
+			switch {
+			case isUsed[p], r.result.isOutput(p), r.result.isFile(DatabaseOf(p)):
+			case strings.HasPrefix(e.Name(), "."), e.Name() == "__pycache__", filelist.IsDesktopFile(e.Name()):
+			case r.given(p).SHA256 == "" && !r.given(p).IsDir:
+				r.tell(Leftover, r.local(p))
+			}
+		}
+	}
 }
 
 // existing is a file, a link or a directory that is there before the delivery.

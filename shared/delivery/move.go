@@ -119,27 +119,6 @@ func copyEntry(from, to string) error {
 	return copyFile(from, to)
 }
 
-// moveDir makes a staged directory appear in one step, also on another file system.
-func moveDir(from, to string) error {
-	if os.Rename(from, to) == nil {
-		return nil
-	}
-	if !isGone(to) {
-		return errOvertaken
-	}
-
-	near, err := os.MkdirTemp(filepath.Dir(to), definition.ReservedDir+"-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(near)
-	copied := filepath.Join(near, "new")
-	if err := moveTree(from, copied); err != nil {
-		return err
-	}
-	return os.Rename(copied, to)
-}
-
 func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()

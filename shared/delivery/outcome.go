@@ -1,13 +1,5 @@
 package delivery
 
-import (
-	"fmt"
-	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
-)
-
 // Outcome is what happens to a unit.
 type Outcome int
 
@@ -24,7 +16,7 @@ const (
 	Removed                 // the job has removed the unit, so it moves to ReplacedDir
 	KeptChanged             // the unit has changed since its delivery, so its missing files are not restored
 	Superseded              // like BackedUp, but the backup is routine
-	Refused                 // see RefusedError
+	Refused                 // the policy Refuse forbids the delivery
 )
 
 // String returns the words that precede the paths with this outcome, in a message for the user.
@@ -53,49 +45,8 @@ type Report struct {
 	Placed map[*File]Outcome
 	// Gone has the paths that have moved to the backup, and that no output has taken.
 	Gone []string
+	// Refused is the unit for which Run has returned ErrRefused.
+	Refused Action
 	// Routine has the routine backups, by the paths of their units.
 	Routine map[string]Backup
-}
-
-// RefusedError is the error of a delivery with the policy Refuse.
-type RefusedError struct {
-	Action
-	Dir string
-}
-
-func (e *RefusedError) Error() string {
-	unit := filepath.Join(e.Dir, e.Path)
-	switch {
-	case !e.Kind.IsDir():
-		return unit + ": a file with different content already exists"
-	case slices.Contains(e.Changed, e.Path):
-		return unit + " already exists, and differs from the result: the existing path is a file or a symbolic link"
-	case len(e.Changed) > 0:
-		return unit + " already exists, and differs from the result: the content differs in " + e.some(e.Changed)
-	case len(e.Extra) > 0:
-		return unit + " already exists, and differs from the result: the existing directory also has " + e.some(e.Extra)
-	}
-	return unit + " already exists, and differs from the result: the existing directory is missing " + e.some(e.Missing)
-}
-
-// some names paths of the unit.
-func (e *RefusedError) some(paths []string) string {
-	var below []string
-	for _, p := range paths {
-		below = append(below, strings.TrimPrefix(p, e.Path+"/"))
-	}
-	return SomePaths(below)
-}
-
-// SomePaths quotes the first paths for a message.
-func SomePaths(paths []string) string {
-	const most = 10
-	var named []string
-	for _, p := range paths[:min(len(paths), most)] {
-		named = append(named, strconv.Quote(p))
-	}
-	if len(paths) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(named, ", "), len(paths)-most)
-	}
-	return strings.Join(named, ", ")
 }

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"maps"
+	"path"
 	"slices"
 )
 
@@ -22,19 +23,56 @@ type Given struct {
 // Role is what a result says about a path.
 type Role int
 
-// The roles. A path without a role is not in the result.
+// The roles.
 const (
 	IsFile Role = iota + 1
 	IsDir
 	IsFolder // a directory that is a unit
-	Stays    // the delivery leaves the path as it is, even in a unit that it replaces
+	Stays    // the delivery leaves the path and all below it as it is, even in a unit that it replaces
 )
 
-// Output is a path of the result.
-type Output struct {
-	Role     Role
-	SHA256   string
-	IsRepeat bool // see File
+// Result has the files of a job, and a File with only a Role for each other path.
+type Result map[string]*File
+
+func (r Result) role(p string) Role {
+	if r[p] == nil {
+		return 0
+	}
+	return r[p].Role
+}
+
+func (r Result) isFile(p string) bool { return r.role(p) == IsFile }
+
+func (r Result) isDir(p string) bool { return r.role(p) == IsDir || r.role(p) == IsFolder }
+
+func (r Result) isOutput(p string) bool { return r.isFile(p) || r.isDir(p) }
+
+func (r Result) stays(p string) bool {
+	for r[p] == nil && p != "." {
+		p = path.Dir(p)
+	}
+	return r.role(p) == Stays
+}
+
+// units groups the outputs and some other files. A directory that gets files is a dataset only if the result has its
+// metadata. Otherwise these few files would replace it.
+func (r Result) units(others []string) Units {
+	files := slices.Clone(others)
+	for p := range r {
+		if r.isFile(p) {
+			files = append(files, p)
+		}
+	}
+
+	units := FindUnits(files)
+	for p := range r {
+		if r.role(p) == IsFolder {
+			units[p] = Folder
+		} else if r.isDir(p) && units[p] != Single && !IsDataset(func(name string) bool { return r.isFile(p + "/" + name) }) {
+			delete(units, p)
+		}
+	}
+	return units
 }
 
 // Local is what has a path on this machine.
@@ -54,7 +92,7 @@ const (
 	Overwrite               // it is replaced
 	Own                     // it is replaced, and all that is no output moves away too
 	Avoid                   // it stays, and the job's version gets another name
-	Refuse                  // it stays, and the delivery fails with a *RefusedError
+	Refuse                  // it stays, and the delivery fails
 )
 
 // Action is the plan for one unit. Each of its paths is in one of the lists.
@@ -68,34 +106,22 @@ type Action struct {
 
 func (a Action) outputs() []string { return slices.Concat(a.Same, a.Changed, a.Missing) }
 
-func (a Action) paths() []string { return slices.Concat(a.outputs(), a.Extra, a.Kept) }
-
-func unitsOf(plan []Action) Units {
-	units := Units{}
-	for _, a := range plan {
-		if a.Kind != Single {
-			units[a.Path] = a.Kind
-		}
-	}
-	return units
-}
-
 // trees are the arguments of Plan.
 type trees struct {
 	received map[string]Given
-	result   map[string]Output
+	result   Result
 	local    map[string]Local
 	policy   Policy
 }
 
-// Plan returns an action for each unit that the delivery deals with. Those that free a name come first.
-func Plan(received map[string]Given, result map[string]Output, local map[string]Local, policy Policy) []Action {
+// Plan returns an action for each unit that the delivery deals with.
+func Plan(received map[string]Given, result Result, local map[string]Local, policy Policy) []Action {
 	t := trees{received, result, local, policy}
 	paths := slices.Concat(slices.Collect(maps.Keys(result)), slices.Collect(maps.Keys(local)))
 	slices.Sort(paths)
 	paths = slices.Compact(paths)
 
-	units := t.units(paths)
+	units := result.units(slices.DeleteFunc(slices.Collect(maps.Keys(local)), func(p string) bool { return local[p].IsDir }))
 	byUnit := map[Unit]*Action{}
 	var all []*Action
 	for _, p := range paths {
@@ -107,41 +133,13 @@ func Plan(received map[string]Given, result map[string]Output, local map[string]
 		t.compare(p, byUnit[unit])
 	}
 
-	var removals, others []Action
+	var plan []Action
 	for _, a := range all {
-		a.Outcome = t.decide(a)
-		switch a.Outcome {
-		case nothing:
-		case Removed, MovedAway:
-			removals = append(removals, *a)
-		default:
-			others = append(others, *a)
+		if a.Outcome = t.decide(a); a.Outcome != nothing {
+			plan = append(plan, *a)
 		}
 	}
-	return append(removals, others...)
-}
-
-// units groups the paths. A dataset that gets files must be one in the result, or these files would be all that stays.
-func (t trees) units(paths []string) Units {
-	units := FindUnits(slices.DeleteFunc(slices.Clone(paths), func(p string) bool {
-		return t.result[p].Role != IsFile && t.local[p].IsDir || t.result[p].Role == IsDir
-	}))
-	maps.DeleteFunc(units, func(dir string, kind Kind) bool {
-		if !kind.IsDir() {
-			return false
-		}
-		if t.result[dir].Role != IsDir { // the job may have removed it
-			return !t.exists(dir)
-		}
-		return !IsDataset(func(name string) bool { return t.result[dir+"/"+name].Role == IsFile })
-	})
-
-	for p, out := range t.result {
-		if out.Role == IsFolder {
-			units[p] = Folder
-		}
-	}
-	return units
+	return plan
 }
 
 func (t trees) exists(p string) bool {
@@ -149,13 +147,11 @@ func (t trees) exists(p string) bool {
 	return found
 }
 
-// compare adds a path to a list of its unit. An ordinary directory is no output: Apply creates it where it is needed.
+// compare adds a path to a list of its unit. An ordinary directory is no output: apply creates it where it is needed.
 func (t trees) compare(p string, a *Action) {
-	out, here := t.result[p], t.local[p]
-	getsDir := out.Role == IsDir || out.Role == IsFolder
-	isOutput := out.Role == IsFile || getsDir && a.Kind.IsDir()
-	isSame := getsDir && here.IsDir || out.SHA256 != "" && out.SHA256 == here.SHA256
-	staysWithJournal := a.Kind == Database && p == a.Path && t.hasOutput(withJournals(p))
+	isOutput := t.result.isFile(p) || t.result.isDir(p) && a.Kind.IsDir()
+	isSame := t.result.isDir(p) && t.local[p].IsDir || t.result.isFile(p) && t.hasContent(p, t.result[p].SHA256)
+	staysWithJournal := a.Kind == Database && p == a.Path && slices.ContainsFunc(withJournals(p), t.result.isFile)
 
 	switch {
 	case isOutput && !t.exists(p):
@@ -165,15 +161,11 @@ func (t trees) compare(p string, a *Action) {
 	case isOutput:
 		a.Changed = append(a.Changed, p)
 	case !t.exists(p), isSame:
-	case t.policy != Own && (out.Role == Stays || staysWithJournal):
+	case t.policy != Own && (t.result.stays(p) || staysWithJournal):
 		a.Kept = append(a.Kept, p)
 	default:
 		a.Extra = append(a.Extra, p)
 	}
-}
-
-func (t trees) hasOutput(paths []string) bool {
-	return slices.ContainsFunc(paths, func(p string) bool { return t.result[p].Role == IsFile })
 }
 
 // decide has all the rules for a unit.
@@ -183,16 +175,17 @@ func (t trees) decide(a *Action) Outcome {
 		return t.decideWithoutOutput(a, different)
 	}
 
-	isRepeat := all(a.outputs(), func(p string) bool { return t.result[p].IsRepeat || t.result[p].Role != IsFile })
+	files := slices.DeleteFunc(a.outputs(), t.result.isDir)
+	isRepeat := len(files) > 0 && all(files, func(p string) bool { return t.result[p].IsRepeat })
 	isPartOfFolder := a.Kind == Folder && len(a.Same) > 0
 	switch {
 	case len(different) == 0 && len(a.Missing) == 0:
 		return Identical
-	case t.policy == Refuse && (len(different) > 0 || isPartOfFolder):
+	case t.policy == Refuse && (len(different) > 0 || isPartOfFolder || t.isForOtherDatabase(a)):
 		return Refused
-	case isRepeat && len(different) > 0 && len(a.Missing) > 0 && t.hasOutput(a.outputs()):
+	case isRepeat && len(different) > 0 && len(a.Missing) > 0:
 		return KeptChanged
-	case isRepeat && len(different) > 0 && t.hasOutput(a.outputs()):
+	case isRepeat && len(different) > 0:
 		return nothing
 	case t.policy == Merge && t.isProtected(a):
 		return BesideProtected
@@ -248,15 +241,15 @@ func (t trees) decideWithoutOutput(a *Action, different []string) Outcome {
 // isForOtherDatabase reports whether journals come without their database, while the database here is not the version
 // that the job got. SQLite would apply them nevertheless, and so destroy the newer rows.
 func (t trees) isForOtherDatabase(a *Action) bool {
-	if a.Kind != Database || !slices.Contains(a.Kept, a.Path) || t.policy == Overwrite || t.policy == Refuse {
+	if a.Kind != Database || !slices.Contains(a.Kept, a.Path) || t.policy == Overwrite {
 		return false
 	}
 	return !all(slices.Concat(a.Changed, a.Extra, a.Kept), t.isAsReceived)
 }
 
-func (t trees) isAsReceived(p string) bool {
-	return t.received[p].SHA256 != "" && t.received[p].SHA256 == t.local[p].SHA256
-}
+func (t trees) hasContent(p, sha256 string) bool { return sha256 != "" && t.local[p].SHA256 == sha256 }
+
+func (t trees) isAsReceived(p string) bool { return t.hasContent(p, t.received[p].SHA256) }
 
 func (t trees) isEdited(p string) bool {
 	if t.isAsReceived(p) || slices.Contains(t.received[p].Earlier, t.local[p].SHA256) {

@@ -38,17 +38,17 @@ func allCases(fixed []string, varied ...string) iter.Seq[planCase] {
 }
 
 func (c planCase) plan() []Action {
-	received, result, local := map[string]Given{}, map[string]Output{}, map[string]Local{}
+	received, result, local := map[string]Given{}, Result{}, map[string]Local{}
 	for i, p := range c.paths {
 		received[p] = Given{SHA256: c.received[i], IsRoutine: c.isRoutine, IsRemovable: c.isRoutine && c.result[i] == ""}
 		if c.result[i] != "" {
-			result[p] = Output{IsFile, c.result[i], c.isRepeat}
+			result[p] = &File{Role: IsFile, SHA256: c.result[i], IsRepeat: c.isRepeat}
 		}
 		if c.local[i] != "" {
 			local[p] = Local{SHA256: c.local[i]}
 		}
 		if dir := path.Dir(p); dir != "." {
-			result[dir], local[dir] = Output{Role: IsDir}, Local{IsDir: true}
+			result[dir], local[dir] = &File{Role: IsDir}, Local{IsDir: true}
 		}
 	}
 	return Plan(received, result, local, c.policy)
@@ -77,7 +77,7 @@ func (c planCase) fault(isOneUnit bool) string {
 	for i, p := range c.paths {
 		var outcome Outcome
 		for _, a := range plan {
-			if slices.Contains(a.paths(), p) {
+			if slices.Contains(slices.Concat(a.outputs(), a.Extra, a.Kept), p) {
 				outcome = a.Outcome
 			}
 		}

@@ -1,17 +1,18 @@
 package delivery
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"consort/shared/definition"
 )
@@ -40,16 +41,17 @@ func UnfinishedJob(name string) string {
 	return job
 }
 
-// stagedName begins with the number of levels that a path is above Dir, so "../fig/a" becomes "up-1/fig/a".
-func stagedName(p string) string {
+// stagedName turns "../fig/a" into "ID/1/fig/a". The ID depends on all outputs, so that an interrupted delivery of
+// other files cannot add any to a staged directory.
+func (r *run) stagedName(p string) string {
 	levels := 0
 	for ; strings.HasPrefix(p, "../"); p = p[len("../"):] {
 		levels++
 	}
-	return "up-" + strconv.Itoa(levels) + "/" + p
+	return r.stageID + "/" + strconv.Itoa(levels) + "/" + p
 }
 
-func (r *run) staged(p string) string { return filepath.Join(r.staging(), stagedName(p)) }
+func (r *run) staged(p string) string { return filepath.Join(r.staging(), r.stagedName(p)) }
 
 // toFetch returns the outputs whose content the action needs from the caller.
 func (a Action) toFetch() []string {
@@ -73,44 +75,6 @@ func (a Action) toCopy() []string {
 	return slices.Concat(a.Same, a.Kept)
 }
 
-// stageAll is stage for a staging directory that an interrupted delivery may have left.
-func (r *run) stageAll(plan []Action) error {
-	isResumed := !isGone(r.staging())
-	if isResumed {
-		if err := r.tidy(plan, isOwn); err != nil { // Fetch continues its own unfinished files
-			return err
-		}
-	}
-	if err := r.stage(plan); err != nil || !isResumed {
-		return err
-	}
-	return r.tidy(plan, func(string) bool { return false })
-}
-
-// tidy removes from the staging directory what would otherwise be delivered together with its directory.
-func (r *run) tidy(plan []Action, isSpared func(name string) bool) error {
-	wantsDir := map[string]bool{".": true}
-	for _, a := range plan {
-		for _, p := range slices.Concat(a.toFetch(), a.toCopy()) {
-			wantsDir[stagedName(p)] = r.files[p] == nil && (r.isOutput(p) || isRealDir(r.local(p)))
-			for dir := path.Dir(stagedName(p)); !wantsDir[dir]; dir = path.Dir(dir) {
-				wantsDir[dir] = true
-			}
-		}
-	}
-
-	return fs.WalkDir(os.DirFS(r.staging()), ".", func(name string, e fs.DirEntry, err error) error {
-		isDir, isWanted := wantsDir[name]
-		if err != nil || isWanted && isDir == e.IsDir() || isSpared(e.Name()) {
-			return err
-		}
-		if err := os.RemoveAll(filepath.Join(r.staging(), name)); err != nil || !e.IsDir() {
-			return err
-		}
-		return fs.SkipDir
-	})
-}
-
 // stage puts into the staging directory all that some actions need.
 func (r *run) stage(plan []Action) error {
 	if err := context.Cause(r.ctx); err != nil { // the comparisons may have been cut short
@@ -119,7 +83,8 @@ func (r *run) stage(plan []Action) error {
 	var needed []string
 	for _, a := range plan {
 		if a.Outcome == Refused {
-			return &RefusedError{a, r.Dir}
+			r.report.Refused = a
+			return fmt.Errorf("%s: %w", r.local(a.Path), ErrRefused)
 		}
 		needed = append(needed, a.toFetch()...)
 	}
@@ -127,16 +92,17 @@ func (r *run) stage(plan []Action) error {
 		return err
 	}
 
+	r.times = timesOf(r.Files, r.Started, time.Now())
 	for _, a := range plan {
-		delete(r.isPartlyStaged, a.Path)
 		for _, p := range a.toCopy() {
-			err := r.copyShared(p)
-			if errors.Is(err, fs.ErrNotExist) { // another program has just removed it
-				r.isPartlyStaged[a.Path] = true
-			} else if err != nil {
+			if err := context.Cause(r.ctx); err != nil {
+				return err
+			}
+			if err := r.copyShared(p); err != nil {
 				return fmt.Errorf("copy %s: %w", r.local(p), err)
 			}
 		}
+		r.setModesAndTimes(a)
 	}
 	return nil
 }
@@ -145,11 +111,12 @@ func (r *run) fetch(paths []string) error {
 	var files []*File
 	dirs := map[string]bool{}
 	for _, p := range paths {
-		switch f := r.files[p]; {
-		case f == nil:
+		switch f := r.result[p]; {
+		case f.Role != IsFile:
 			dirs[p] = true
 		case !r.fetched[p]:
 			dirs[path.Dir(p)] = true
+			f.Staged = r.stagedName(p)
 			files = append(files, f)
 		}
 	}
@@ -173,14 +140,103 @@ func (r *run) fetch(paths []string) error {
 
 func (r *run) copyShared(p string) error {
 	from, to := r.local(p), r.staged(p)
-	if r.isOutputDir(p) || isRealDir(from) {
+	if r.result.isDir(p) || isRealDir(from) {
 		return os.MkdirAll(to, 0o777)
 	}
-	if err := cmp.Or(context.Cause(r.ctx), os.MkdirAll(filepath.Dir(to), 0o777), os.RemoveAll(to)); err != nil {
+
+	copied := filepath.Join(r.staging(), "copy") // an interruption must leave nothing inside the unit
+	_ = os.Remove(copied)
+	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
 		return err
 	}
-	if r.files[p] != nil {
-		return copyFile(from, to)
+	if err := copyEntry(from, copied); err != nil {
+		return err
 	}
-	return copyEntry(from, to)
+	return os.Rename(copied, to)
+}
+
+// setModesAndTimes prepares the staged version of a unit. A path keeps its mode and its group, and a new path gets the
+// group that its dataset passes on. Errors are ignored, because not all file systems have modes and times.
+func (r *run) setModesAndTimes(a Action) {
+	root, _ := os.Stat(r.local(a.Path))
+	for _, p := range slices.Concat(a.toFetch(), a.toCopy()) {
+		staged := r.staged(p)
+		if _, err := os.Readlink(staged); r.IsPlain || err == nil {
+			continue
+		}
+
+		old, err := os.Stat(r.local(p))
+		switch {
+		case err == nil && old.IsDir() == isRealDir(staged) && (old.Mode().IsRegular() || old.IsDir()):
+			copyGroup(old, staged)
+			_ = os.Chmod(staged, old.Mode()&(fs.ModePerm|fs.ModeSetgid)|0o200)
+		case root != nil && root.Mode()&fs.ModeSetgid != 0:
+			copyGroup(root, staged)
+			fallthrough
+		default:
+			makeProgramExecutable(staged)
+		}
+		if r.result.isFile(p) {
+			_ = os.Chtimes(staged, time.Now(), r.times[r.result[p]])
+		}
+	}
+}
+
+func copyGroup(from fs.FileInfo, to string) {
+	if stat := reflect.Indirect(reflect.ValueOf(from.Sys())); stat.FieldByName("Gid").IsValid() { // Windows has none
+		_ = os.Chown(to, -1, int(stat.FieldByName("Gid").Uint()))
+	}
+}
+
+// touch gives identical outputs their new times, as a local run would have done.
+func (r *run) touch(paths []string) {
+	r.notePlaced(Identical, paths)
+	for _, p := range paths {
+		if f := r.result[p]; f.Role == IsFile && !f.IsRepeat && !r.IsPlain {
+			_ = os.Chtimes(r.local(p), time.Now(), r.times[f])
+		}
+	}
+}
+
+func makeProgramExecutable(staged string) {
+	f, err := os.Open(staged)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, 4))
+	if info, err := f.Stat(); err == nil && definition.IsProgram(start) {
+		_ = f.Chmod(info.Mode() | info.Mode()&0o444>>2)
+	}
+}
+
+// timesOf returns the modification times that files get here. These are the times of the site, unless its clock would
+// make a file older than its inputs or newer than now. The order is always kept.
+func timesOf(files []*File, started, now time.Time) map[*File]time.Time {
+	const step = time.Microsecond
+	timeOf := func(f *File) time.Time {
+		if f.Modified.IsZero() {
+			return now
+		}
+		return f.Modified
+	}
+	files = slices.Clone(files)
+	slices.SortStableFunc(files, func(a, b *File) int { return timeOf(a).Compare(timeOf(b)) })
+
+	times := make(map[*File]time.Time, len(files))
+	for i, f := range files {
+		earliest := started.Add(time.Duration(i) * step)
+		latest := now.Add(-time.Duration(len(files)-1-i) * step)
+		switch t := timeOf(f); {
+		case i > 0 && t.Equal(timeOf(files[i-1])):
+			times[f] = times[files[i-1]]
+		case t.After(latest) || earliest.After(latest):
+			times[f] = latest
+		case t.Before(earliest):
+			times[f] = earliest
+		default:
+			times[f] = t
+		}
+	}
+	return times
 }

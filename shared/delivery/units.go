@@ -53,7 +53,7 @@ func FindUnits(files []string) Units {
 		case dir == "" || path.Base(dir) == "..":
 		case name == "table.dat" && exists[dir+"table.info"]:
 			units[path.Clean(dir)] = Table
-		case slices.Contains(storeMarks, name) && units[path.Clean(dir)] != Table:
+		case IsStoreMark(name) && units[path.Clean(dir)] != Table:
 			units[path.Clean(dir)] = Store
 		}
 	}
@@ -75,6 +75,9 @@ func (u Units) Of(p string) Unit {
 
 // storeMarks are the files that make a directory an array or a group of Zarr.
 var storeMarks = []string{".zarray", ".zgroup", "zarr.json"}
+
+// IsStoreMark reports whether a name is one of these.
+func IsStoreMark(name string) bool { return slices.Contains(storeMarks, name) }
 
 // IsDataset reports whether a directory is a Store or a Table. has reports whether it has an entry with a name.
 func IsDataset(has func(name string) bool) bool {

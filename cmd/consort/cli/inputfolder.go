@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
-	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/userapi"
 )
@@ -53,7 +53,7 @@ func (a *App) readInputFolder(dir string) (f *inputFolder, name string, err erro
 	name = f.storedName(name)
 	err = f.add(f.root, name, nil)
 	if len(f.skipped) > 0 {
-		a.notify("Metadata files of Finder and Explorer are not uploaded: %s", delivery.SomePaths(f.skipped))
+		a.notify("Metadata files of Finder and Explorer are not uploaded: %s", project.Some(f.skipped))
 	}
 	return f, name, err
 }

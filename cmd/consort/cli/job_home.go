@@ -8,8 +8,10 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -94,10 +96,8 @@ func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.Home
 		return fmt.Errorf("read the archive of the home directory: %w", err)
 	}
 	report, err := d.Run(ctx)
-	for outcome := delivery.Written; outcome <= delivery.Leftover; outcome++ {
-		if paths := report.Paths[outcome]; len(paths) > 0 {
-			a.notify("%s: %s", topicOf(outcome).text, project.Some(paths))
-		}
+	for _, outcome := range slices.Sorted(maps.Keys(report.Paths)) {
+		a.notify("%s: %s", topicOf(outcome).text, project.Some(report.Paths[outcome]))
 	}
 	if err == nil && a.output == jsonFormat {
 		return a.printJSON(home)

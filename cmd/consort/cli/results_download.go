@@ -92,9 +92,9 @@ func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wan
 	}
 	f.meter.add(-fetched.Load()) // the files that were here already
 	f.reportDelivery(job, d, dir, report, err == nil)
-	if errors.As(err, new(*delivery.RefusedError)) {
-		return &advice{err, "Choose another directory with -d. Or use --replace, which moves your version to " +
-			delivery.ReplacedDir + "."}
+	if errors.Is(err, delivery.ErrRefused) {
+		return &advice{refusal(dir, report.Refused), "Choose another directory with -d. Or use --replace, which moves " +
+			"your version to " + delivery.ReplacedDir + "."}
 	}
 
 	for _, r := range wanted {
@@ -105,9 +105,28 @@ func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wan
 	return err
 }
 
+// refusal says how a local file or folder differs from the result.
+func refusal(dir string, a delivery.Action) error {
+	how := "the existing directory is missing " + project.Some(a.Missing)
+	switch {
+	case !a.Kind.IsDir():
+		return fmt.Errorf("%s: %w", filepath.Join(dir, a.Path), delivery.ErrRefused)
+	case slices.Contains(a.Changed, a.Path):
+		how = "the existing path is a file or a symbolic link"
+	case a.Changed != nil:
+		how = "the content differs in " + project.Some(a.Changed)
+	case a.Extra != nil:
+		how = "the existing directory also has " + project.Some(a.Extra)
+	}
+	return fmt.Errorf("%s already exists, and differs from the result: %s", filepath.Join(dir, a.Path), how)
+}
+
 // describe chooses the paths of results. A file or a folder has its own name; another collection has its id.
 func (f *resultDownload) describe(ctx context.Context, job string, wanted []userapi.Result, dir string) (*delivery.Delivery, error) {
-	if err := cmp.Or(checkIDAsName(job), os.MkdirAll(dir, 0o777)); err != nil {
+	if err := checkIDAsName(job); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("create the directory: %w", err)
 	}
 	root, err := os.OpenRoot(dir)

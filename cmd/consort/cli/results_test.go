@@ -174,11 +174,11 @@ func TestFolderIsNotMerged(t *testing.T) {
 		change           func(folder string) error
 		refusal, removed string
 	}{
-		{func(f string) error { return write(f, "chunk") }, `also has "chunk"`, "obs.ms/chunk"},
-		{func(f string) error { return write(f, "table.f2") }, `content differs in "table.f2"`, ""},
-		{func(f string) error { return os.Remove(f + "/table.f2") }, `is missing "table.f2"`, ""},
-		{func(f string) error { return os.Mkdir(f+"/NEW", 0o777) }, `also has "NEW"`, "obs.ms/NEW"},
-		{func(f string) error { return link("../mine", f+"/SUB") }, `differs in "SUB"`, "previous versions"},
+		{func(f string) error { return write(f, "chunk") }, "also has PLACE/chunk", "obs.ms/chunk"},
+		{func(f string) error { return write(f, "table.f2") }, "content differs in PLACE/table.f2", ""},
+		{func(f string) error { return os.Remove(f + "/table.f2") }, "is missing PLACE/table.f2", ""},
+		{func(f string) error { return os.Mkdir(f+"/NEW", 0o777) }, "also has PLACE/NEW", "obs.ms/NEW"},
+		{func(f string) error { return link("../mine", f+"/SUB") }, "differs in PLACE/SUB", "previous versions"},
 		{func(f string) error { return link("mine", f) }, "is a file or a symbolic link", ""},
 	} {
 		for _, place := range []string{"obs.ms", "vis/out/obs.ms"} {
@@ -198,7 +198,7 @@ func TestFolderIsNotMerged(t *testing.T) {
 			changed := readTree(t, dir)
 
 			o := s.run(get...)
-			if diff := cmp.Diff(changed, readTree(t, dir)); o.status != 1 || !strings.Contains(o.err, c.refusal) || diff != "" {
+			if diff := cmp.Diff(changed, readTree(t, dir)); o.status != 1 || !strings.Contains(o.err, strings.Replace(c.refusal, "PLACE", place, 1)) || diff != "" {
 				t.Errorf("%s: got %+v, want a refusal with %q and no change:\n%s", place, o, c.refusal, diff)
 			}
 			o = s.run(append(get, "--replace")...)

@@ -122,13 +122,15 @@ func (f *scriptFiles) deliverTasks(ctx context.Context, tasks []receive.Task) er
 	report, err := f.origin.DeliverArray(ctx, f.newDelivery(ctx, s.ID, f.origin.Results), tasks, folderOf)
 
 	f.sayReport(report)
-	topics := map[fileTopic][]string{displacedVersions: report.Displaced, incompleteStore: report.Lacking}
-	for conflict, paths := range report.Conflicts {
-		topics[conflicts[conflict]] = paths
+	for _, local := range report.Displaced {
+		f.say(displacedVersions, local)
 	}
-	for topic, paths := range topics {
-		for _, local := range paths {
-			f.say(topic, local)
+	for _, p := range report.Lacking {
+		f.say(incompleteStore, filepath.Join(f.origin.Results, p))
+	}
+	for conflict, paths := range report.Conflicts {
+		for _, p := range paths {
+			f.say(conflicts[conflict], filepath.Join(f.origin.Results, p))
 		}
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -56,6 +57,8 @@ func leaveAtSite(ctx context.Context, o *workspace.OnDisk, d *definition.Definit
 	outputs, report, err := to.Deliver(ctx, outputsToLeave(o, d.Script.Directory, all))
 	if d.IsArray() { // the other files belong to the other tasks
 		delete(report.Paths, delivery.Leftover)
+		o.Notes.List("each task replaces a whole dataset at the site, so other tasks' chunks may have moved to the backup "+
+			"(leave out -d SITE:, or use --chdir)", report.Paths[delivery.MovedAway], "")
 	}
 	noteDelivery(o, outputs, report)
 	if err != nil {
@@ -68,17 +71,15 @@ func leaveAtSite(ctx context.Context, o *workspace.OnDisk, d *definition.Definit
 	return slices.DeleteFunc(all, func(f job.Output) bool { return f.Output == d.Main().Name })
 }
 
-func outputsToLeave(o *workspace.OnDisk, directory string, all []job.Output) (outputs []inplace.Output) {
+func outputsToLeave(o *workspace.OnDisk, directory string, all []job.Output) (outputs []*delivery.File) {
 	for _, f := range all {
-		out := inplace.Output{Name: script.ResultPathWithin(directory, f.Path), Size: f.Size}
-		out.Original = filepath.Join(o.Work(), f.LocalPath())
-		out.IsDir = filelist.IsFolder(f.Path)
-		if !out.IsDir {
-			out.Modified = time.Unix(0, f.ModifiedNs)
-		} else if script.IsFrame(directory, f.Path) {
-			continue
+		name := path.Clean(script.ResultPathWithin(directory, f.Path))
+		if filelist.IsFolder(f.Path) {
+			name += "/"
 		}
-		outputs = append(outputs, out)
+		if !filelist.IsFolder(f.Path) || !script.IsFrame(directory, f.Path) {
+			outputs = append(outputs, inplace.Output(name, filepath.Join(o.Work(), f.LocalPath()), f.Size, time.Unix(0, f.ModifiedNs)))
+		}
 	}
 	return outputs
 }

@@ -57,7 +57,7 @@ func (h *scenario) readOrigin(r *playedRun) *receive.Origin {
 	return o
 }
 
-// told has the absolute paths that a command has reported.
+// told has the paths that a command has reported. Those of named and kept are absolute.
 type told struct{ named, contested, kept, lacking []string }
 
 // download is "consort run --attach". If dir is not the directory of the run, it is given with -d.

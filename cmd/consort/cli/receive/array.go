@@ -2,8 +2,12 @@ package receive
 
 import (
 	"context"
+	"maps"
+	"os"
+	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/shared/delivery"
 	"consort/shared/filelist"
@@ -13,6 +17,17 @@ import (
 )
 
 // This file is for the tasks of an array, which are combined and then delivered into one directory.
+
+// TaskFiles is what the task of an array has delivered.
+type TaskFiles struct {
+	Job   string            `json:"job"`
+	Files map[string]string `json:"files,omitempty"` // SHA-256 by absolute path
+}
+
+// HasTask reports whether a task was delivered, and none of its files has been removed since.
+func (o *Origin) HasTask(name, job string) bool {
+	return o.Tasks[name].Job == job && !slices.ContainsFunc(slices.Collect(maps.Keys(o.Tasks[name].Files)), isGone)
+}
 
 // Task is the current job of a row of an array. An expired one has only the id and the phase of its job.
 type Task struct {
@@ -27,91 +42,86 @@ type FolderOf func(version string) (script.Folder, error)
 
 // DeliverArray is Deliver for all tasks that have ended, in the order of their rows. d.Job is the id of the sweep.
 func (o *Origin) DeliverArray(ctx context.Context, d *delivery.Delivery, tasks []Task, folderOf FolderOf) (Report, error) {
-	tasks = slices.Clone(tasks)
+	expired := slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return !t.IsExpired })
+	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return t.IsExpired })
 	slices.SortStableFunc(tasks, func(a, b Task) int { return a.Job.Created.Compare(b.Job.Created) })
-
-	var held []heldFile
-	hasCompleted := true
-	results := make([]delivery.Task, len(tasks))
-	for i, task := range tasks {
-		files, withheld := o.admit(ctx, d, task.Outputs)
-		held = append(held, withheld...)
-		if task.IsExpired {
-			files = o.recordedFiles(d.Dir, task)
-		}
-		results[i] = delivery.Task{Job: task.Job.ID, Files: files}
-		hasCompleted = hasCompleted && task.Job.Phase == string(uws.Completed)
-	}
-	newest, err := o.addReceived(d, tasks, results, folderOf)
+	stores, err := o.receivedStores(d.Dir, tasks, folderOf)
 	if err != nil {
 		return Report{}, err
 	}
-	o.markRepeats(d.Dir, tasks, results)
 
-	combined := delivery.Combine(results, newest)
+	var held []heldFile
+	var results []delivery.Task
+	for _, task := range tasks {
+		files, withheld := o.admit(ctx, d, task.Outputs)
+		held = append(held, withheld...)
+		results = append(results, delivery.Task{Job: task.Job.ID, Files: files, Received: stores[task.Job.DefinitionVersion]})
+	}
+	o.markRepeats(d.Dir, tasks, results)
+	combined := delivery.Combine(results, stores[""])
+
 	displaced, err := saveDisplaced(ctx, d, combined.Displaced)
 	if err != nil {
 		return Report{}, err
 	}
-	lacking := o.takeCombined(ctx, d, combined.Files, o.replacedStores(tasks))
+	lacking := o.takeCombined(ctx, d, combined.Files, expired)
 	d.Started = o.Started
-	report, err := o.run(ctx, d, held, hasCompleted)
-	if err != nil {
-		return report, err
+	isDoubtful := slices.ContainsFunc(tasks, func(t Task) bool { // Sent is only what the newest version has received
+		return t.Job.Phase != string(uws.Completed) || t.Job.DefinitionVersion != tasks[0].Job.DefinitionVersion
+	})
+	report, err := o.run(ctx, d, held, !isDoubtful && len(expired) == 0)
+	if err == nil {
+		o.noteTasks(d, tasks, results)
+		report.Conflicts, report.Displaced, report.Lacking = combined.Conflicts, displaced, lacking
 	}
-
-	o.noteTasks(d, tasks, results)
-	report.Displaced = displaced
-	report.Lacking = lacking
-	report.Conflicts = combined.Conflicts
-	for _, paths := range report.Conflicts {
-		for i, p := range paths {
-			paths[i] = filepath.Join(d.Dir, p)
-		}
-	}
-	return report, nil
+	return report, err
 }
 
-// addReceived sets delivery.Task.Received if the tasks have returned a store. It returns the same for the newest version.
-func (o *Origin) addReceived(d *delivery.Delivery, tasks []Task, results []delivery.Task, folderOf FolderOf) (map[string]string, error) {
-	byVersion := map[string]map[string]string{}
-	for i, task := range tasks {
-		if task.IsExpired || len(storesOf(d.Dir, results[i].Files)) == 0 {
-			continue
+// receivedStores returns delivery.Task.Received for the versions of the tasks, and for the newest one.
+func (o *Origin) receivedStores(dir string, tasks []Task, folderOf FolderOf) (map[string]delivery.Stores, error) {
+	versions := map[string]bool{}
+	for _, task := range tasks {
+		if slices.ContainsFunc(task.Files, func(f *delivery.File) bool { return delivery.IsStoreMark(path.Base(f.Path)) }) {
+			versions[task.Job.DefinitionVersion] = true
+			versions[""] = true
 		}
-		for _, version := range []string{task.Job.DefinitionVersion, ""} {
-			if byVersion[version] != nil {
-				continue
-			}
-			folder, err := folderOf(version)
-			if err != nil {
-				return nil, err
-			}
-			byVersion[version] = o.storesIn(d.Dir, folder)
-		}
-		results[i].Received = byVersion[task.Job.DefinitionVersion]
 	}
-	return byVersion[""], nil
+
+	stores := map[string]delivery.Stores{}
+	for version := range versions {
+		folder, err := folderOf(version)
+		if err != nil {
+			return nil, err
+		}
+		stores[version] = o.storesIn(dir, folder)
+	}
+	return stores, nil
 }
 
-// storesIn returns the SHA-256 of the files in the stores of a folder, by the paths that they get below dir.
-func (o *Origin) storesIn(dir string, folder script.Folder) map[string]string {
+// storesIn returns the stores of a folder, with the paths that they get below dir.
+func (o *Origin) storesIn(dir string, folder script.Folder) delivery.Stores {
 	var paths []string
 	for _, f := range folder {
 		paths = append(paths, f.Path)
 	}
 	units := delivery.FindUnits(paths)
 
-	sums := map[string]string{}
+	stores := delivery.Stores{}
 	for _, f := range folder {
-		if units.Of(f.Path).Kind != delivery.Store || filelist.IsFolder(f.Path) {
+		unit := units.Of(f.Path)
+		if unit.Kind != delivery.Store || filelist.IsFolder(f.Path) {
 			continue
 		}
 		if local, whyWithheld := o.Target(dir, f.Path); whyWithheld == "" {
-			sums[relative(dir, local)] = f.SHA256
+			p := relative(dir, local)
+			store := strings.TrimSuffix(p, f.Path[len(unit.Path):])
+			if stores[store] == nil {
+				stores[store] = map[string]string{}
+			}
+			stores[store][p] = f.SHA256
 		}
 	}
-	return sums
+	return stores
 }
 
 // saveDisplaced returns where it has saved the versions that have lost a conflict.
@@ -120,23 +130,68 @@ func saveDisplaced(ctx context.Context, d *delivery.Delivery, files []*delivery.
 	others.Waiting = d.Waiting
 	report, err := others.Run(ctx)
 	delivery.IgnoreBackups(d.Dir)
-	return slices.Concat(report.Paths[delivery.Written], report.Paths[delivery.BesideEdited]), err
+	return slices.Concat(report.Paths[delivery.Written], report.Paths[delivery.Identical], report.Paths[delivery.BesideEdited]), err
 }
 
-// takeCombined sets d.Files. A path whose content the server does not have stays as it is. takeCombined returns those
-// that lack this content, except the files of expired tasks, which have their own warning.
-func (o *Origin) takeCombined(ctx context.Context, d *delivery.Delivery, files []*delivery.File, replaced TaskFiles) (lacking []string) {
+// markRepeats marks the files that their tasks have delivered before; --fetch can add further ones. After a task has
+// run again, the stores are merged again, because they can still have the changes of its earlier job.
+func (o *Origin) markRepeats(dir string, tasks []Task, results []delivery.Task) {
+	hasRunAgain := slices.ContainsFunc(tasks, func(t Task) bool {
+		return o.Tasks[t.Name].Job != "" && o.Tasks[t.Name].Job != t.Job.ID
+	})
+	for i, task := range tasks {
+		record := o.Tasks[task.Name]
+		results[i].IsMergedAgain = hasRunAgain
+		for _, f := range results[i].Files {
+			f.IsRepeat = record.Job == task.Job.ID && (record.Files[filepath.Join(dir, f.Path)] != "" || !results[i].HasWritten(f))
+		}
+	}
+}
+
+// takeCombined sets d.Files. The files of expired tasks stay unless another task has written them. So do the files of a
+// store that no task has returned; takeCombined returns those that are not here.
+func (o *Origin) takeCombined(ctx context.Context, d *delivery.Delivery, files []*delivery.File, expired []Task) (lacking []string) {
+	isOfExpired := map[string]bool{}
+	for _, task := range expired {
+		for local := range o.Tasks[task.Name].Files {
+			isOfExpired[local] = true
+			d.Others = append(d.Others, relative(d.Dir, local))
+		}
+	}
+
 	for _, f := range files {
 		local := filepath.Join(d.Dir, f.Path)
-		if f.Source != nil {
-			f.IsRepeat = f.IsRepeat && !replaced.isInStore(local)
+		switch {
+		case isOfExpired[local] && f.Change == siteapi.PassedOn && !delivery.IsStoreMark(path.Base(f.Path)):
+		case f.Source != nil:
 			d.Files = append(d.Files, f)
-			continue
-		}
-		d.Others = append(d.Others, f.Path)
-		if f.Change == siteapi.PassedOn && o.hashOf(ctx, local) != f.SHA256 {
-			lacking = append(lacking, local)
+		default:
+			d.Others = append(d.Others, f.Path)
+			if o.hashOf(ctx, local) != f.SHA256 {
+				lacking = append(lacking, f.Path)
+			}
 		}
 	}
 	return lacking
+}
+
+// noteTasks records the delivered tasks. Of the files that many have passed on, only one task's record has each.
+func (o *Origin) noteTasks(d *delivery.Delivery, tasks []Task, results []delivery.Task) {
+	isDelivered := map[any]bool{}
+	for _, f := range d.Files {
+		isDelivered[f.Source] = true
+	}
+	if o.Tasks == nil {
+		o.Tasks = map[string]TaskFiles{}
+	}
+
+	for i, task := range tasks {
+		o.Tasks[task.Name] = TaskFiles{task.Job.ID, map[string]string{}}
+		for _, f := range results[i].Files {
+			if results[i].HasWritten(f) || isDelivered[f.Source] {
+				o.Tasks[task.Name].Files[filepath.Join(d.Dir, f.Path)] = f.SHA256
+			}
+		}
+		_ = os.RemoveAll(delivery.Staging(d.Dir, task.Job.ID)) // older clients have staged each task by itself
+	}
 }

@@ -27,10 +27,10 @@ type Report struct {
 	delivery.Report
 	Withheld []Withheld
 
-	// The remaining fields are for an array, and have absolute paths.
-	Conflicts map[delivery.Conflict][]string
-	Displaced []string // where the versions that have lost a conflict were saved
-	Lacking   []string // files of a store that no task has returned, and that are not here
+	// The remaining fields are for an array.
+	Conflicts map[delivery.Conflict][]string // with paths of the delivery
+	Displaced []string                       // the absolute paths at which the other versions were saved
+	Lacking   []string                       // files of a store that no task has returned, and that are not here
 }
 
 // Deliver puts the outputs of a job into d.Dir. d has the job and the way to fetch its files; Deliver adds the rest.
@@ -118,7 +118,12 @@ func (o *Origin) given(d *delivery.Delivery, hasCompleted bool) func(string) del
 	for _, p := range d.Removed {
 		isRemoved[p] = true
 	}
-	earlier := o.deliveredByTasks()
+	earlier := map[string][]string{}
+	for _, task := range o.Tasks {
+		for local, sum := range task.Files {
+			earlier[local] = append(earlier[local], sum)
+		}
+	}
 
 	return func(p string) delivery.Given {
 		local := filepath.Join(d.Dir, p)

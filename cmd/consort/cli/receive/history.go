@@ -39,7 +39,8 @@ func (o *Origin) noteOutputs(d *delivery.Delivery, report delivery.Report, isWho
 
 	for _, p := range slices.Concat(d.Removed, report.Gone) {
 		local := filepath.Join(d.Dir, p)
-		if _, wasSent := o.Sent[p]; wasSent && d.Dir == o.Here && isGone(local) {
+		_, wasSent := o.Sent[p]
+		if _, err := os.Lstat(local); err != nil && wasSent && d.Dir == o.Here {
 			o.Step.Add(delivery.WithoutLinks(local), history.Output{Job: job})
 		}
 	}

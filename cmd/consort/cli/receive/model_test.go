@@ -240,7 +240,7 @@ func (c *comparison) checkReport(said told, writers map[string][]*playedJob) {
 		for p := range j.isWritten {
 			if written[p] != "" && written[p] != j.results[p] && c.run.last == nil {
 				c.happened["contest"]++
-				if !slices.Contains(said.contested, filepath.Join(c.dir, c.into, p)) {
+				if !slices.Contains(said.contested, p) {
 					c.Errorf("the contested paths are %v, want %s among them", said.contested, p)
 				}
 			}
@@ -349,14 +349,14 @@ func (c *comparison) expectStore(jobs []*playedJob, said told) {
 			isAvailable = isAvailable || j.results[p] == submitted[p]
 		}
 
-		if isRemoved && (!isWritten || c.run.last != nil) { // a new job may have received the write
+		if isRemoved && !isWritten {
 			c.allow(p, "")
 		}
-		if !isWritten && !isRemoved || isChangedLater {
+		if !isWritten && !isRemoved || isChangedLater && (!isWritten || path.Base(p) == ".zarray") {
 			c.allow(p, submitted[p])
 		}
 		isEdited := c.into == c.run.dir && c.run.disturbed[path.Join(c.into, p)] && (c.old[p] != "" || !isWritten)
-		isLacking := !isAvailable && slices.Contains(said.lacking, filepath.Join(c.dir, c.into, p))
+		isLacking := !isAvailable && slices.Contains(said.lacking, p)
 		if isEdited || isLacking || !isAvailable && c.old[p] == submitted[p] || c.run.isFinished && c.into == c.run.dir && !isAvailable { // a file that no task has returned cannot be downloaded
 			c.allow(p, c.old[p])
 		}
