@@ -140,8 +140,8 @@ func (c *Combined) displace(f *File, to string) {
 	c.Displaced = append(c.Displaced, &other)
 }
 
-// mergeStore applies the changes of all tasks to the store that was submitted last. A written chunk always counts. A
-// removal or written metadata does not count if the user has submitted another content since, as after a resize.
+// mergeStore applies the changes of all tasks to the store that was submitted last. Only metadata that the user has
+// submitted later, as after a resize, wins over a task's change.
 func (c *Combined) mergeStore(unit Unit, versions []version, submitted map[string]string) {
 	base := baseOf(unit, versions, submitted)
 	isOutdated := func(v version, p string) bool {
@@ -160,19 +160,19 @@ func (c *Combined) mergeStore(unit Unit, versions []version, submitted map[strin
 	}
 
 	for _, v := range versions {
-		isComplete := v.layoutOf(unit.Path+"/") != nil
-		for p := range base {
-			isRemoved := isComplete && v.files[p] == nil && !isOutdated(v, p)
-			if isRemoved && !isWritten[p] {
+		for p := range v.removed(unit, base) {
+			if !isWritten[p] {
 				delete(merged, p)
-			} else if isRemoved && !v.task.HasWritten(v.layoutOf(p)) { // unless it has created the store anew
+			}
+			hasCreatedStore := v.task.HasWritten(v.layoutOf(p))
+			if isWritten[p] && !hasCreatedStore || base[p] != "" && isOutdated(v, p) {
 				c.Conflicts[Contested] = append(c.Conflicts[Contested], p)
 			}
 		}
 	}
 	for _, v := range versions {
 		for p, f := range v.files {
-			if isWritten[p] || !isOutdated(v, p) {
+			if v.task.HasWritten(f) || !isOutdated(v, p) {
 				c.checkFile(v, f, merged)
 			}
 		}
@@ -236,6 +236,16 @@ func (c *Combined) addStore(merged map[string]string, isWritten map[string]bool,
 		}
 		c.Files = append(c.Files, &f)
 	}
+}
+
+// removed returns the files that a task has received in a store, and that its complete copy of the store lacks.
+func (v version) removed(unit Unit, base map[string]string) map[string]string {
+	removed := maps.Clone(v.task.Received[unit.Path])
+	if removed == nil && !v.task.HasWritten(v.layoutOf(unit.Path+"/")) { // it has got the store from another job
+		removed = maps.Clone(base)
+	}
+	maps.DeleteFunc(removed, func(p, _ string) bool { return v.files[p] != nil || v.layoutOf(unit.Path+"/") == nil })
+	return removed
 }
 
 // layoutOf returns the nearest metadata file above a path in the task's copy of a store, or nil.

@@ -92,6 +92,15 @@ func TestCombine(t *testing.T) {
 			first: "z/.zarray~m z/0=a z/1~old", want: "z/.zarray=m z/0=a z/1=new",
 		},
 		{
+			name: "removed and submitted again", received: store, newest: "z/.zarray=m z/0=new z/1=old", first: "z/.zarray~m z/1~old",
+			want: "z/.zarray=m z/1=old", conflicts: map[Conflict][]string{Contested: {"z/0"}},
+		},
+		{
+			name: "metadata submitted again", received: "z/.zarray=m", newest: "z/.zarray=m z/.zattrs=mine",
+			first: "z/.zarray~m z/.zattrs=a", want: "z/.zarray=m z/.zattrs=mine",
+			displaced: ".consort-replaced/first-own/z/.zattrs=a", conflicts: map[Conflict][]string{Contested: {"z/.zattrs"}},
+		},
+		{
 			name: "submitted again", received: store, newest: "z/.zarray=m z/0=a z/1=mine z/2=failed",
 			first: "z/.zarray~m z/0=a z/1~old", want: "z/.zarray=m z/0=a z/1=mine z/2=failed",
 		},

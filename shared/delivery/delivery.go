@@ -59,8 +59,8 @@ type Delivery struct {
 	Started time.Time
 	// Row is set if Dir belongs to one row of a sweep. It overrides Policy.
 	Row Row
-	// IsPlain is for results that a stranger may have named. They get neither times nor modes, and no symbolic link may
-	// lead them out of Dir.
+	// IsPlain is for results that a stranger may have named. They get no times, never become executable, and
+	// no symbolic link may lead them out of Dir.
 	IsPlain bool
 	// Durable makes Run return only when the names of the new files are on disk.
 	Durable bool

@@ -141,9 +141,14 @@ func TestOrderWithWrongClocks(t *testing.T) {
 
 func TestDatasetKeepsItsAccess(t *testing.T) {
 	dir := WithoutLinks(t.TempDir())
-	const before = `cd "$0"; mkdir real; ln -s real z; printf m >z/.zarray; printf 0 >z/0; printf c >cal; ln -s ../cal z/f
-		chgrp 100 real z/0 z/.zarray 2>/dev/null || true; chmod 2770 real; chmod 640 z/0; `
-	const show = `cd "$0"; stat -c '%n %a %g %F' z real z/0 z/.zarray z/f`
+	other, err := os.MkdirTemp("/dev/shm", "consort-test-")
+	if err != nil {
+		other = t.TempDir()
+	}
+	defer os.RemoveAll(other)
+	before := `cd "$0"; ln -s ` + other + ` z; printf m >z/.zarray; printf 0 >z/0; printf c >cal; ln -s "$0"/cal z/f
+		chgrp 100 z/. z/0 z/.zarray 2>/dev/null || true; chmod 2770 z/.; chmod 640 z/0; `
+	const show = `cd "$0"; stat -c '%n %a %g %F' z z/. z/0 z/.zarray; readlink z/f`
 	want, err := exec.Command("sh", "-ec", before+show, dir).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, want)

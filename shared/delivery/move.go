@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"time"
 
 	"consort/shared/atomicfile"
@@ -36,7 +37,7 @@ func moveFile(from, to string) error {
 	return copyFile(from, to)
 }
 
-// copyFile keeps the mode and the modification time. The copy is on disk before it gets its name.
+// copyFile keeps the access and the modification time. The copy is on disk before it gets its name.
 func copyFile(from, to string) error {
 	source, err := os.Open(from)
 	if err != nil {
@@ -54,12 +55,12 @@ func copyFile(from, to string) error {
 	}
 	defer os.Remove(copied.Name())
 	_, err = io.Copy(copied, source)
-	_ = copied.Chmod(info.Mode()) // not all file systems have modes
+	copyAccess(info, copied.Name())
 	if err := errors.Join(err, copied.Sync(), copied.Close()); err != nil {
 		return err
 	}
 
-	_ = os.Chtimes(copied.Name(), time.Now(), info.ModTime()) // nor do all allow this
+	_ = os.Chtimes(copied.Name(), time.Now(), info.ModTime()) // not all file systems allow this
 	return renameIfFree(copied.Name(), to)
 }
 
@@ -75,7 +76,7 @@ func moveTree(from, to string) error {
 	switch {
 	case err != nil:
 	case info.IsDir():
-		err = moveEntries(from, to, info.Mode().Perm())
+		err = moveEntries(from, to, info)
 	default:
 		err = copyEntry(from, to)
 	}
@@ -92,14 +93,15 @@ func moveTree(from, to string) error {
 	return os.Remove(from)
 }
 
-func moveEntries(from, to string, mode fs.FileMode) error {
+func moveEntries(from, to string, info fs.FileInfo) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
 		return err
 	}
-	if err := os.Mkdir(to, mode|0o700); err != nil {
+	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
+	copyAccess(info, to)
 	for _, e := range entries {
 		if err := moveTree(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
 			return err
@@ -132,4 +134,13 @@ func isRealDir(path string) bool {
 func isGone(path string) bool {
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist)
+}
+
+// copyAccess gives a path the group and the mode of another one. Errors are ignored, because not all file systems have
+// these, and the user may not be in that group.
+func copyAccess(from fs.FileInfo, to string) {
+	if stat := reflect.Indirect(reflect.ValueOf(from.Sys())); stat.FieldByName("Gid").IsValid() { // Windows has none
+		_ = os.Chown(to, -1, int(stat.FieldByName("Gid").Uint()))
+	}
+	_ = os.Chmod(to, from.Mode()&(fs.ModePerm|fs.ModeSetgid)|0o200)
 }

@@ -195,7 +195,7 @@ func (t trees) decide(a *Action) Outcome {
 		return Written
 	case t.policy == Avoid, t.policy == Merge && a.Kind == Single && t.isEdited(a.Path):
 		return BesideEdited
-	case len(a.Kept) == 0 && all(different, t.isRoutine):
+	case len(a.Kept) == 0 && all(different, t.isRoutine) && all(a.Same, t.isOrdinary):
 		return Superseded
 	}
 	return BackedUp
@@ -257,6 +257,8 @@ func (t trees) isEdited(p string) bool {
 	}
 	return t.received[p].SHA256 != "" || t.local[p].IsNewer
 }
+
+func (t trees) isOrdinary(p string) bool { return !t.local[p].IsProtected }
 
 // isRoutine counts the directories of a dataset as routine, because their files are looked at too.
 func (t trees) isRoutine(p string) bool {

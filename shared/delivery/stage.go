@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -155,37 +154,41 @@ func (r *run) copyShared(p string) error {
 	return os.Rename(copied, to)
 }
 
-// setModesAndTimes prepares the staged version of a unit. A path keeps its mode and its group, and a new path gets the
-// group that its dataset passes on. Errors are ignored, because not all file systems have modes and times.
+// setModesAndTimes prepares the staged version of a unit. A path keeps its mode and its group, and a new path gets
+// those of the unit.
 func (r *run) setModesAndTimes(a Action) {
-	root, _ := os.Stat(r.local(a.Path))
 	for _, p := range slices.Concat(a.toFetch(), a.toCopy()) {
 		staged := r.staged(p)
-		if _, err := os.Readlink(staged); r.IsPlain || err == nil {
+		if r.IsPlain && a.Outcome == Written {
+			continue
+		}
+		if _, err := os.Readlink(staged); err == nil {
 			continue
 		}
 
 		old, err := os.Stat(r.local(p))
-		switch {
-		case err == nil && old.IsDir() == isRealDir(staged) && (old.Mode().IsRegular() || old.IsDir()):
-			copyGroup(old, staged)
-			_ = os.Chmod(staged, old.Mode()&(fs.ModePerm|fs.ModeSetgid)|0o200)
-		case root != nil && root.Mode()&fs.ModeSetgid != 0:
-			copyGroup(root, staged)
-			fallthrough
-		default:
+		if err != nil && a.Kind != Single {
+			old, err = r.relativeOf(a, p)
+		}
+		if err == nil && (old.Mode().IsRegular() || old.IsDir()) && old.IsDir() == isRealDir(staged) {
+			copyAccess(old, staged)
+		} else if !r.IsPlain {
 			makeProgramExecutable(staged)
 		}
-		if r.result.isFile(p) {
-			_ = os.Chtimes(staged, time.Now(), r.times[r.result[p]])
+		if r.result.isFile(p) && !r.IsPlain {
+			_ = os.Chtimes(staged, time.Now(), r.times[r.result[p]]) // not all file systems allow this
 		}
 	}
 }
 
-func copyGroup(from fs.FileInfo, to string) {
-	if stat := reflect.Indirect(reflect.ValueOf(from.Sys())); stat.FieldByName("Gid").IsValid() { // Windows has none
-		_ = os.Chown(to, -1, int(stat.FieldByName("Gid").Uint()))
+// relativeOf returns the local path of a unit whose access a new path gets: its directory, or one of its files.
+func (r *run) relativeOf(a Action, p string) (fs.FileInfo, error) {
+	for _, existing := range [][]string{a.Same, a.Changed} {
+		if i := slices.IndexFunc(existing, func(other string) bool { return r.result.isDir(other) == r.result.isDir(p) }); i >= 0 {
+			return os.Stat(r.local(existing[i]))
+		}
 	}
+	return nil, fs.ErrNotExist
 }
 
 // touch gives identical outputs their new times, as a local run would have done.

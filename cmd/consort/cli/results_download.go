@@ -204,6 +204,8 @@ func (f *resultDownload) reportDelivery(job *userapi.Job, d *delivery.Delivery, 
 				Fetched: outcome == delivery.Written,
 			})
 		}
-		f.output.err = cmp.Or(f.output.err, errors.Join(out.Flush(), closeRaw()))
+		if err := errors.Join(out.Flush(), closeRaw()); err != nil {
+			f.output.err = err
+		}
 	})
 }

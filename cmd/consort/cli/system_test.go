@@ -156,7 +156,7 @@ func TestDesktopFilesAreNotSent(t *testing.T) {
 	for s, want := range map[system]string{
 		onLinux: "in/._a in/.lock in/a in/empty/.DS_Store in/thumbs.db",
 		onMacOS: `in/.lock in/a in/empty/Metadata files of Finder and Explorer are not uploaded: ` +
-			`"in/._a", "in/thumbs.db", "in/empty/.DS_Store"` + "\n",
+			`in/._a, in/thumbs.db, in/empty/.DS_Store` + "\n",
 	} {
 		var messages bytes.Buffer
 		folder, _, err := (&App{Err: &messages, system: s}).readInputFolder(dir)

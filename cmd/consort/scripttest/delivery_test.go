@@ -33,6 +33,12 @@ func TestRoutineBackups(t *testing.T) {
 	u.ok("echo mine >chain; consort run sh -c 'echo 1 >chain'", "previous versions")
 	u.ok("for n in 2 3 4; do consort run sh -c \"echo $n >chain\"; done", "!previous versions")
 	u.ok("cat .consort-replaced/*/chain | xargs", "mine 3")
+
+	u.writeArray("[ $i != 0 ] || { [ ! -e " + u.home + "/outage ] && date +%N >chain; }")
+	u.ok("consort run job", "!previous versions")
+	u.want(1, "touch ~/outage; rm chain; consort run --name fill job")
+	u.ok("rm ~/outage; consort run sh -c 'echo unseen >chain'; consort run --name fill job; consort run sh -c 'echo >>chain'")
+	u.ok("grep -r unseen .")
 }
 
 func TestFilesInUnusualPlaces(t *testing.T) {

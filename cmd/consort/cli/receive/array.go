@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"consort/shared/delivery"
 	"consort/shared/filelist"
@@ -66,15 +67,29 @@ func (o *Origin) DeliverArray(ctx context.Context, d *delivery.Delivery, tasks [
 	}
 	lacking := o.takeCombined(ctx, d, combined.Files, expired)
 	d.Started = o.Started
-	isDoubtful := slices.ContainsFunc(tasks, func(t Task) bool { // Sent is only what the newest version has received
-		return t.Job.Phase != string(uws.Completed) || t.Job.DefinitionVersion != tasks[0].Job.DefinitionVersion
-	})
-	report, err := o.run(ctx, d, held, !isDoubtful && len(expired) == 0)
+	hasCompleted := len(expired) == 0 && !slices.ContainsFunc(tasks, func(t Task) bool { return t.Job.Phase != string(uws.Completed) })
+	received := sync.OnceValue(func() map[string]string { return receivedByAll(tasks, folderOf) })
+	d.Received = o.given(d, func(p string) bool { return hasCompleted && received()[o.Stored(p)] == o.Sent[p] })
+	report, err := o.run(ctx, d, held, hasCompleted)
 	if err == nil {
 		o.noteTasks(d, tasks, results)
 		report.Conflicts, report.Displaced, report.Lacking = combined.Conflicts, displaced, lacking
 	}
 	return report, err
+}
+
+// receivedByAll returns the SHA-256 of the files that all tasks have received, by stored path, or nil if in doubt. Sent
+// is only what the latest command has found.
+func receivedByAll(tasks []Task, folderOf FolderOf) map[string]string {
+	if len(tasks) == 0 || slices.ContainsFunc(tasks, func(t Task) bool { return t.Job.DefinitionVersion != tasks[0].Job.DefinitionVersion }) {
+		return nil
+	}
+	folder, _ := folderOf(tasks[0].Job.DefinitionVersion)
+	sums := map[string]string{}
+	for _, f := range folder {
+		sums[f.Path] = f.SHA256
+	}
+	return sums
 }
 
 // receivedStores returns delivery.Task.Received for the versions of the tasks, and for the newest one.

@@ -46,7 +46,9 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 	if sweep == "" && !o.OnlyAsked {
 		d.Removed = o.removedBy(out.Job, d.Dir)
 	}
-	return o.run(ctx, d, held, out.Job.Phase == string(uws.Completed))
+	hasCompleted := out.Job.Phase == string(uws.Completed)
+	d.Received = o.given(d, func(string) bool { return hasCompleted && !o.HasOtherFiles })
+	return o.run(ctx, d, held, hasCompleted)
 }
 
 // admit returns the files of a job that may be delivered, with their paths below d.Dir, and those that may not. It adds
@@ -94,7 +96,6 @@ func relative(dir, local string) string {
 // run adds to a delivery what this machine knows, runs it, and records the outputs.
 func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []heldFile, hasCompleted bool) (Report, error) {
 	d.Remembered = o.rememberedHash
-	d.Received = o.given(d, hasCompleted)
 	d.IsInProject = d.Dir == o.Here
 	for _, p := range o.LeftOut {
 		if _, isExtra := o.Sent[p]; d.IsInProject && !isExtra {
@@ -113,7 +114,8 @@ func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []heldFile,
 }
 
 // given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.
-func (o *Origin) given(d *delivery.Delivery, hasCompleted bool) func(string) delivery.Given {
+// hasCompletedWith reports whether the job has completed, and has really received a file of Sent.
+func (o *Origin) given(d *delivery.Delivery, hasCompletedWith func(p string) bool) func(string) delivery.Given {
 	isRemoved := map[string]bool{}
 	for _, p := range d.Removed {
 		isRemoved[p] = true
@@ -138,7 +140,7 @@ func (o *Origin) given(d *delivery.Delivery, hasCompleted bool) func(string) del
 		if o.isProduct(local, sum) {
 			resolved := delivery.WithoutLinks(local)
 			given.IsRemovable = isRemoved[p] && resolved == local // the script may have removed only a link
-			given.IsRoutine = hasCompleted && !o.HasOtherFiles && o.Products.Files()[resolved].IsWritten
+			given.IsRoutine = o.Products.Files()[resolved].IsWritten && hasCompletedWith(p)
 		}
 		return given
 	}

@@ -352,7 +352,7 @@ func (c *comparison) expectStore(jobs []*playedJob, said told) {
 		if isRemoved && !isWritten {
 			c.allow(p, "")
 		}
-		if !isWritten && !isRemoved || isChangedLater && (!isWritten || path.Base(p) == ".zarray") {
+		if !isWritten && !isRemoved || isChangedLater && path.Base(p) == ".zarray" {
 			c.allow(p, submitted[p])
 		}
 		isEdited := c.into == c.run.dir && c.run.disturbed[path.Join(c.into, p)] && (c.old[p] != "" || !isWritten)
