@@ -116,6 +116,9 @@ func (r *run) backupPath(p string, suffixes []string) (string, error) {
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return "", err
 	}
+	if WithoutLinks(r.local(p)) != filepath.Join(WithoutLinks(original), below) {
+		_ = os.Chmod(to, 0o700) // a link can lead into a private directory
+	}
 	IgnoreBackups(r.backupBase())
 	for i, name := range names[:len(names)-1] {
 		to, original = filepath.Join(to, mirrored[i]), filepath.Join(original, name)
@@ -139,7 +142,8 @@ func mirrorDir(original, mirror string) error {
 	if err != nil || isRealDir(mirror) {
 		return err
 	}
-	return os.Mkdir(mirror, info.Mode().Perm()|0o700)
+	defer copyAccess(info, mirror)
+	return os.Mkdir(mirror, 0o700)
 }
 
 // Backup is a routine backup: an earlier job wrote what differs from the new version, and a completed job has received

@@ -175,6 +175,9 @@ func (c *Combined) mergeStore(unit Unit, versions []version, submitted map[strin
 			if v.task.HasWritten(f) || !isOutdated(v, p) {
 				c.checkFile(v, f, merged)
 			}
+			if v.task.HasWritten(f) && isOutdated(v, p) && base[p] != "" && base[p] != f.SHA256 {
+				c.Conflicts[Contested] = append(c.Conflicts[Contested], p)
+			}
 		}
 	}
 	c.addStore(merged, isWritten, versions)

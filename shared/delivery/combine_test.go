@@ -89,7 +89,7 @@ func TestCombine(t *testing.T) {
 		},
 		{
 			name: "submitted with other chunks", received: store, newest: "z/.zarray=m z/0=new z/1=new",
-			first: "z/.zarray~m z/0=a z/1~old", want: "z/.zarray=m z/0=a z/1=new",
+			first: "z/.zarray~m z/0=a z/1~old", want: "z/.zarray=m z/0=a z/1=new", conflicts: map[Conflict][]string{Contested: {"z/0"}},
 		},
 		{
 			name: "removed and submitted again", received: store, newest: "z/.zarray=m z/0=new z/1=old", first: "z/.zarray~m z/1~old",

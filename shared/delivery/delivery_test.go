@@ -158,6 +158,9 @@ func TestDatasetKeepsItsAccess(t *testing.T) {
 	if got, _ := exec.Command("sh", "-ec", show, dir).CombinedOutput(); err != nil || string(got) != string(want) {
 		t.Errorf("got the error %v and\n%swant\n%s", err, got, want)
 	}
+	if info, err := os.Stat(filepath.Join(dir, ReplacedDir, "j")); err != nil || info.Mode().Perm() != 0o700 {
+		t.Errorf("the backup of a linked store is %v (%v), want it private", info, err)
+	}
 }
 
 // TestDisturbed lets something else change a store at each comparison of a file. The delivery must leave exactly its own

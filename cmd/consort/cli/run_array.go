@@ -27,8 +27,9 @@ func (a *App) arrayNames() memory {
 
 // conflicts has the warnings about tasks that disagree.
 var conflicts = map[delivery.Conflict]fileTopic{
-	delivery.Contested: warningTopic("several tasks have written different versions of these files, and all versions " +
-		"are kept (each task has its own copy of the project; tasks share files only with --chdir)"),
+	delivery.Contested: warningTopic("several tasks have written different versions of these files (or you have, " +
+		"between two submissions), and all versions are kept (each task has its own copy of the project; tasks share " +
+		"files only with --chdir)"),
 	delivery.Layout: warningTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
 		"different versions of its metadata (create the store before you submit the array, or use --chdir)"),
 	delivery.Doubt: warningTopic("one task has changed these files, and you get its version, but the site or the " +

@@ -206,3 +206,13 @@ func TestDirectoryBecomesStore(t *testing.T) {
 		u.wantStore(dir, ".zarray:meta 0:new 1:new 2:new kept:old")
 	}
 }
+
+// TestStoreCreatedAgain adds a task that leaves the store alone, after the user has reset the store.
+func TestStoreCreatedAgain(t *testing.T) {
+	u := atDev(t)
+	const reset = "mkdir -p z; echo meta >z/.zarray; echo old | tee z/{0,1}; "
+	u.writeArray("[ $i = 2 ] || echo new >z/$i")
+	u.ok(reset + "consort run --name fill --array 0-1 job")
+	u.ok(reset+"consort run --name fill --only-failed job", "between two submissions")
+	u.wantStore("z", ".zarray:meta 0:new 1:new")
+}

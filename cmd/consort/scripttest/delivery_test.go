@@ -34,11 +34,13 @@ func TestRoutineBackups(t *testing.T) {
 	u.ok("for n in 2 3 4; do consort run sh -c \"echo $n >chain\"; done", "!previous versions")
 	u.ok("cat .consort-replaced/*/chain | xargs", "mine 3")
 
-	u.writeArray("[ $i != 0 ] || { [ ! -e " + u.home + "/outage ] && date +%N >chain; }")
-	u.ok("consort run job", "!previous versions")
-	u.want(1, "touch ~/outage; rm chain; consort run --name fill job")
-	u.ok("rm ~/outage; consort run sh -c 'echo unseen >chain'; consort run --name fill job; consort run sh -c 'echo >>chain'")
-	u.ok("grep -r unseen .")
+	u.writeArray("date +%N >out$i")
+	u.ok("consort run job; consort run job", "!previous versions")
+
+	u.writeArray("[ $i != 0 -o ! -e " + u.home + "/outage ] && echo task >late$i")
+	u.want(1, "touch ~/outage; consort run --name fill job")
+	u.ok("rm ~/outage; consort run sh -c 'echo unseen >late0'; consort run --name fill job", "previous versions")
+	u.ok("consort run sh -c 'echo >>late0'; grep -r unseen .")
 }
 
 func TestFilesInUnusualPlaces(t *testing.T) {

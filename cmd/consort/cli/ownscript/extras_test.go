@@ -1,14 +1,18 @@
 package ownscript
 
 import (
+	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"consort/cmd/consort/cli/receive/receivetest"
+	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
+	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/script"
 	"consort/shared/userapi"
@@ -23,7 +27,21 @@ func (p *testProject) complete(s *Script, outputs map[string]string) (withheld [
 	job := &userapi.Job{}
 	job.ID = "j1"
 	job.Phase = "COMPLETED"
-	report, err := receivetest.Deliver(p.Context(), &s.Origin, job, outputs)
+	out := receive.Outputs{Job: job}
+	for stored, content := range outputs {
+		m := userapi.Member{Path: stored, Size: int64(len(content)), SHA256: filelist.Hash([]byte(content))}
+		out.Files = append(out.Files, receive.MemberFile(job.ID, "files", len(out.Files), m, stored))
+	}
+	d := &delivery.Delivery{Job: job.ID, Dir: s.Origin.Results}
+	d.Fetch = func(staging string, files []*delivery.File) (err error) {
+		for _, f := range files {
+			content := outputs[f.Source.(receive.Source).Member]
+			err = errors.Join(err, os.WriteFile(filepath.Join(staging, f.Staged), []byte(content), 0o644))
+		}
+		return err
+	}
+
+	report, err := s.Origin.Deliver(p.Context(), d, "", out)
 	if err == nil {
 		err = s.Origin.SaveProducts(p.Context())
 	}

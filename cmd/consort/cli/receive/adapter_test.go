@@ -10,7 +10,6 @@ import (
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
-	"consort/cmd/consort/cli/receive/receivetest"
 	"consort/shared/delivery"
 	"consort/shared/script"
 	"consort/shared/siteapi"
@@ -70,7 +69,7 @@ func (h *scenario) download(ctx context.Context, r *playedRun, dir string, downl
 	d := &delivery.Delivery{Job: r.jobs[0].ID, Dir: local, Waiting: waiting}
 	d.Fetch = func(staging string, files []*delivery.File) error {
 		downloading()
-		return receivetest.Fetch(staging, files)
+		return fetchStored(staging, files)
 	}
 
 	var report receive.Report
@@ -112,7 +111,7 @@ func downloadArray(ctx context.Context, o *receive.Origin, d *delivery.Delivery,
 }
 
 func outputsOf(j *playedJob) receive.Outputs {
-	out := receivetest.Outputs(&j.Job, j.results)
+	out := storedOutputs(&j.Job, j.results)
 	for _, f := range out.Files {
 		f.Modified = j.modified(f.Path)
 		f.Change = siteapi.PassedOn

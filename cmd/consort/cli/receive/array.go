@@ -141,22 +141,26 @@ func (o *Origin) storesIn(dir string, folder script.Folder) delivery.Stores {
 
 // saveDisplaced returns where it has saved the versions that have lost a conflict.
 func saveDisplaced(ctx context.Context, d *delivery.Delivery, files []*delivery.File) ([]string, error) {
-	others := delivery.Delivery{Job: d.Job + "-others", Dir: d.Dir, Files: files, Fetch: d.Fetch, Policy: delivery.Avoid}
-	others.Waiting = d.Waiting
+	others := delivery.Delivery{Job: d.Job + "-others", Dir: d.Dir, Files: files, Policy: delivery.Avoid, Waiting: d.Waiting}
+	others.Fetch = func(staging string, files []*delivery.File) error {
+		err := d.Fetch(staging, files)
+		for _, f := range files {
+			_ = os.Chmod(filepath.Join(staging, f.Staged), 0o600) // the file with the real name may be private
+		}
+		return err
+	}
 	report, err := others.Run(ctx)
 	delivery.IgnoreBackups(d.Dir)
 	return slices.Concat(report.Paths[delivery.Written], report.Paths[delivery.Identical], report.Paths[delivery.BesideEdited]), err
 }
 
-// markRepeats marks the files that their tasks have delivered before; --fetch can add further ones. After a task has
-// run again, the stores are merged again, because they can still have the changes of its earlier job.
+// markRepeats marks the files that their tasks have delivered before; --fetch can add further ones. With any new job,
+// the stores are merged again, because they can have the changes of a replaced job, or were submitted anew.
 func (o *Origin) markRepeats(dir string, tasks []Task, results []delivery.Task) {
-	hasRunAgain := slices.ContainsFunc(tasks, func(t Task) bool {
-		return o.Tasks[t.Name].Job != "" && o.Tasks[t.Name].Job != t.Job.ID
-	})
+	hasNewJob := slices.ContainsFunc(tasks, func(t Task) bool { return o.Tasks[t.Name].Job != t.Job.ID })
 	for i, task := range tasks {
 		record := o.Tasks[task.Name]
-		results[i].IsMergedAgain = hasRunAgain
+		results[i].IsMergedAgain = hasNewJob
 		for _, f := range results[i].Files {
 			f.IsRepeat = record.Job == task.Job.ID && (record.Files[filepath.Join(dir, f.Path)] != "" || !results[i].HasWritten(f))
 		}

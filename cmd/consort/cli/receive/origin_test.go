@@ -13,7 +13,6 @@ import (
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
-	"consort/cmd/consort/cli/receive/receivetest"
 	"consort/shared/delivery"
 	"consort/shared/userapi"
 )
@@ -110,7 +109,7 @@ func TestWhatComesBack(t *testing.T) {
 			job := &userapi.Job{}
 			job.ID = "j1"
 			job.Phase = "COMPLETED"
-			report, err := receivetest.Deliver(t.Context(), origin, job, c.outputs)
+			report, err := deliverStored(t.Context(), origin, job, c.outputs)
 			if err != nil {
 				t.Fatal(err)
 			}

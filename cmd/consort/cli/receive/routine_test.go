@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"consort/cmd/consort/cli/ownscript"
-	"consort/cmd/consort/cli/receive/receivetest"
 	"consort/shared/delivery"
 	"consort/shared/userapi"
 )
@@ -21,7 +20,7 @@ func (p *testProject) run(id, phase string, outputs map[string]string) []string 
 	origin := p.submit(ownscript.Command{})
 	job := &userapi.Job{Attempts: []userapi.Attempt{{CollectsAll: true}}}
 	job.ID, job.Phase = id, phase
-	report, err := receivetest.Deliver(p.Context(), origin, job, outputs)
+	report, err := deliverStored(p.Context(), origin, job, outputs)
 	if err = errors.Join(err, origin.SaveProducts(p.Context())); err != nil {
 		p.Fatal(err)
 	}
