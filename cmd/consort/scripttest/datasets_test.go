@@ -213,6 +213,6 @@ func TestStoreCreatedAgain(t *testing.T) {
 	const reset = "mkdir -p z; echo meta >z/.zarray; echo old | tee z/{0,1}; "
 	u.writeArray("[ $i = 2 ] || echo new >z/$i")
 	u.ok(reset + "consort run --name fill --array 0-1 job")
-	u.ok(reset+"consort run --name fill --only-failed job", "between two submissions")
+	u.ok(reset + "consort run --name fill --only-failed job")
 	u.wantStore("z", ".zarray:meta 0:new 1:new")
 }

@@ -28,7 +28,8 @@ func (p *testProject) complete(s *Script, outputs map[string]string) (withheld [
 	job.ID = "j1"
 	job.Phase = "COMPLETED"
 	out := receive.Outputs{Job: job}
-	for stored, content := range outputs {
+	for _, stored := range slices.Sorted(maps.Keys(outputs)) {
+		content := outputs[stored]
 		m := userapi.Member{Path: stored, Size: int64(len(content)), SHA256: filelist.Hash([]byte(content))}
 		out.Files = append(out.Files, receive.MemberFile(job.ID, "files", len(out.Files), m, stored))
 	}
