@@ -163,6 +163,23 @@ func TestDatasetKeepsItsAccess(t *testing.T) {
 	}
 }
 
+func TestCopyOfLinkIsPrivate(t *testing.T) {
+	dir := WithoutLinks(t.TempDir())
+	const before = `cd "$0"; mkdir -p work/z; mkdir -m 700 vault; printf m | tee vault/a >work/z/.zarray
+		ln -s ../vault/a work/a; ln -s ../../vault/a work/z/0`
+	if out, err := exec.Command("sh", "-ec", before, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if _, err := newDelivery(dir+"/work", "", "a=1 z/.zarray=m z/0=1").Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"a.j", "z/0"} {
+		if info, err := os.Lstat(dir + "/work/" + name); err != nil || info.Mode() != 0o600 {
+			t.Errorf("%s is %v (%v), want a file for its owner alone", name, info, err)
+		}
+	}
+}
+
 // TestDisturbed lets something else change a store at each comparison of a file. The delivery must leave exactly its own
 // store.
 func TestDisturbed(t *testing.T) {

@@ -136,11 +136,13 @@ func isGone(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// copyAccess gives a path the group and the mode of another one. Errors are ignored, because not all file systems have
-// these, and the user may not be in that group.
+// copyAccess gives a path the group and the mode of another one. If the user is not in that group, the path's own group
+// gets no more rights than everybody. Errors are ignored, because not all file systems have modes.
 func copyAccess(from fs.FileInfo, to string) {
-	if stat := reflect.Indirect(reflect.ValueOf(from.Sys())); stat.FieldByName("Gid").IsValid() { // Windows has none
-		_ = os.Chown(to, -1, int(stat.FieldByName("Gid").Uint()))
+	mode := from.Mode()&(fs.ModePerm|fs.ModeSetgid) | 0o200
+	group := reflect.Indirect(reflect.ValueOf(from.Sys())).FieldByName("Gid") // Windows has none
+	if group.IsValid() && os.Chown(to, -1, int(group.Uint())) != nil {
+		mode = mode&^0o070 | mode&(mode&0o007<<3)
 	}
-	_ = os.Chmod(to, from.Mode()&(fs.ModePerm|fs.ModeSetgid)|0o200)
+	_ = os.Chmod(to, mode)
 }

@@ -172,6 +172,9 @@ func (r *run) setModesAndTimes(a Action) {
 		}
 		if err == nil && (old.Mode().IsRegular() || old.IsDir()) && old.IsDir() == isRealDir(staged) {
 			copyAccess(old, staged)
+			if r.isLinkOutOfDir(a, p) { // the directories of its target may be private
+				_ = os.Chmod(staged, old.Mode()&0o700|0o200)
+			}
 		} else if !r.IsPlain {
 			makeProgramExecutable(staged)
 		}
@@ -179,6 +182,14 @@ func (r *run) setModesAndTimes(a Action) {
 			_ = os.Chtimes(staged, time.Now(), r.times[r.result[p]]) // not all file systems allow this
 		}
 	}
+}
+
+// isLinkOutOfDir reports whether a path is a link to something outside Dir, of which the delivery makes a copy.
+func (r *run) isLinkOutOfDir(a Action, p string) bool {
+	if _, err := os.Readlink(r.local(p)); err != nil || p == a.Path && slices.Contains(a.Same, p) {
+		return false
+	}
+	return !strings.HasPrefix(WithoutLinks(r.local(p)), WithoutLinks(r.Dir)+string(filepath.Separator))
 }
 
 // relativeOf returns the local path of a unit whose access a new path gets: its directory, or one of its files.
