@@ -75,6 +75,12 @@ for site in "${sites[@]}"; do
 	start "$site" consort-agent run --config "$PWD/$site/agent.toml"
 done
 
+# An agent needs a moment for its first contact. A site that stays offline must not keep the others from being used.
+for _ in {1..50}; do
+	[[ $(consort site ls 2>/dev/null) == *" offline "* ]] || break
+	sleep 0.2
+done
+
 token="the text in $PWD/token"
 [ ! -t 1 ] || token=$(cat token) # a file with this output might be readable by others
 cat <<END
