@@ -168,7 +168,7 @@ func (r *run) setModesAndTimes(a Action) {
 
 		old, err := os.Stat(r.local(p))
 		if err != nil && a.Kind != Single {
-			old, err = r.relativeOf(a, p)
+			old, err = r.accessInUnit(a, p)
 		}
 		if err == nil && (old.Mode().IsRegular() || old.IsDir()) && old.IsDir() == isRealDir(staged) {
 			copyAccess(old, staged)
@@ -192,8 +192,8 @@ func (r *run) isLinkOutOfDir(a Action, p string) bool {
 	return !strings.HasPrefix(WithoutLinks(r.local(p)), WithoutLinks(r.Dir)+string(filepath.Separator))
 }
 
-// relativeOf returns the local path of a unit whose access a new path gets: its directory, or one of its files.
-func (r *run) relativeOf(a Action, p string) (fs.FileInfo, error) {
+// accessInUnit describes an existing directory or file of a unit, whose mode and group a new one gets.
+func (r *run) accessInUnit(a Action, p string) (fs.FileInfo, error) {
 	for _, existing := range [][]string{a.Same, a.Changed} {
 		if i := slices.IndexFunc(existing, func(other string) bool { return r.result.isDir(other) == r.result.isDir(p) }); i >= 0 {
 			return os.Stat(r.local(existing[i]))
