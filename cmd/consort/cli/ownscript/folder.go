@@ -223,7 +223,7 @@ func (s *Script) addContent(ctx context.Context, dir string, isNamed bool, above
 				"--attach %[1]s", job)
 		}
 		why := s.whyLeftOut(p, e, isNamed)
-		if why != "" && isInDataset() {
+		if isBrokenLink := e.Type() == fs.ModeSymlink && !s.exists(p); (why != "" || isBrokenLink) && isInDataset() {
 			s.Origin.LeftOut = append(s.Origin.LeftOut, p)
 		}
 		switch {
