@@ -25,7 +25,7 @@ var errOvertaken = errors.New("another program keeps changing the file")
 
 // apply fails with errOvertaken if the plan is not the right one any more.
 func (r *run) apply(plan []Action) error {
-	endTurn, err := takeTurn(r.ctx, r.Turns, r.Waiting)
+	endTurn, err := TakeTurn(r.ctx, r.Turns, r.Waiting)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (r *run) apply(plan []Action) error {
 	for _, a := range rest {
 		top, _, _ := strings.Cut(a.Path, "/")
 		if _, isTried := isWhole[top]; !isTried {
-			isWhole[top] = r.result.isDir(top) && isGone(r.local(top)) && os.Rename(r.staged(top), r.local(top)) == nil
+			isWhole[top] = r.result.isDir(top) && IsGone(r.local(top)) && os.Rename(r.staged(top), r.local(top)) == nil
 		}
 		if isWhole[top] {
 			r.notePlaced(Written, a.Missing)
@@ -133,7 +133,7 @@ func (r *run) replace(a Action) error {
 	r.touch(a.Same)
 	r.notePlaced(Written, slices.Concat(a.Changed, a.Missing))
 	for _, p := range r.LeftOut {
-		if strings.HasPrefix(p, a.Path+"/") && !isGone(r.local(p)) {
+		if strings.HasPrefix(p, a.Path+"/") && !IsGone(r.local(p)) {
 			r.tell(Leftover, r.local(p))
 		}
 	}
@@ -146,7 +146,7 @@ func (r *run) put(a Action, paths []string, place string) error {
 		delete(r.fetched, p)
 	}
 	if a.Kind.IsDir() && slices.Contains(paths, a.Path) {
-		if !isGone(place) {
+		if !IsGone(place) {
 			return errOvertaken
 		}
 		return moveTree(r.staged(a.Path), place)

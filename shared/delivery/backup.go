@@ -34,7 +34,7 @@ func (d *Delivery) backupBase() string {
 func (r *run) backUp(a Action, place string) error {
 	suffixes := []string{""}
 	if a.Kind == Database {
-		suffixes = slices.DeleteFunc(withJournals(""), func(suffix string) bool { return isGone(place + suffix) })
+		suffixes = slices.DeleteFunc(withJournals(""), func(suffix string) bool { return IsGone(place + suffix) })
 	}
 	if len(suffixes) == 0 || r.hasChanged(a) {
 		return errOvertaken
@@ -106,7 +106,7 @@ func (r *run) backupPath(p string, suffixes []string) (string, error) {
 	}
 
 	isTaken := func(suffix string) bool {
-		return !isGone(filepath.Join(r.backupRoot(r.repeat), filepath.Join(mirrored...)) + suffix)
+		return !IsGone(filepath.Join(r.backupRoot(r.repeat), filepath.Join(mirrored...)) + suffix)
 	}
 	for isDir(r.backupRoot(r.repeat+1)) || isDir(r.backupRoot(r.repeat)) && slices.ContainsFunc(suffixes, isTaken) {
 		r.repeat++
@@ -131,7 +131,7 @@ func (r *run) backupPath(p string, suffixes []string) (string, error) {
 
 // IgnoreBackups makes git ignore the ReplacedDir of a directory, if there is one.
 func IgnoreBackups(dir string) {
-	if ignore := filepath.Join(dir, ReplacedDir, ".gitignore"); isGone(ignore) {
+	if ignore := filepath.Join(dir, ReplacedDir, ".gitignore"); IsGone(ignore) {
 		_ = os.WriteFile(ignore, []byte("*\n"), 0o666) // without it, git only lists more files
 	}
 }

@@ -194,7 +194,7 @@ func (r *run) listResult() {
 func (d *Delivery) local(p string) string { return filepath.Join(d.Dir, p) }
 
 func (r *run) begin() error {
-	if !isGone(r.staging()) && !isGone(r.BackupDir()) { // an interrupted delivery could not announce its backups
+	if !IsGone(r.staging()) && !IsGone(r.BackupDir()) { // an interrupted delivery could not announce its backups
 		r.tell(BackedUp, r.BackupDir())
 	}
 	if r.Row == nil {
@@ -211,7 +211,7 @@ func (r *run) begin() error {
 // checkLinks fails if a plain delivery would have to leave Dir, or to rename one of its directories.
 func (r *run) checkLinks() error {
 	for dir := range r.result {
-		if !r.IsPlain || !r.result.isDir(dir) || r.units.Of(dir).Kind.IsDir() || isGone(r.local(dir)) {
+		if !r.IsPlain || !r.result.isDir(dir) || r.units.Of(dir).Kind.IsDir() || IsGone(r.local(dir)) {
 			continue
 		}
 		inside, err := os.OpenInRoot(r.Dir, dir+"/.")

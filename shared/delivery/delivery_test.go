@@ -297,7 +297,7 @@ type afterFile struct {
 }
 
 func (c afterFile) Err() error {
-	if !isGone(c.path) {
+	if !IsGone(c.path) {
 		c.then()
 	}
 	return c.Context.Err()

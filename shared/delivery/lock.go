@@ -58,8 +58,8 @@ func lock(ctx context.Context, dir, name string, waiting func()) (unlock func(),
 // turn lets only one delivery of this process poll for the lock of Delivery.Turns.
 var turn = semaphore.NewWeighted(1)
 
-// takeTurn waits for the lock of dir. If dir cannot be locked, the delivery continues without a turn.
-func takeTurn(ctx context.Context, dir string, waiting func()) (end func(), _ error) {
+// TakeTurn waits for the lock of dir. If dir cannot be locked, the caller continues without a turn.
+func TakeTurn(ctx context.Context, dir string, waiting func()) (end func(), _ error) {
 	if dir == "" || os.MkdirAll(dir, 0o700) != nil {
 		return func() {}, nil
 	}

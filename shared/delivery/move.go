@@ -131,7 +131,8 @@ func isRealDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-func isGone(path string) bool {
+// IsGone reports whether nothing has a path, not even a broken link.
+func IsGone(path string) bool {
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist)
 }

@@ -98,7 +98,7 @@ func (a *App) writeFolder(dir string, files map[string][]byte) error {
 
 	names := slices.AppendSeq([]string{}, maps.Keys(files)) // no files are [] in JSON
 	slices.Sort(names)
-	local := newLocalNames(root, a.system, func(string) {})
+	local := newLocalNames(dir, a.system, func(string) {})
 	for _, name := range names {
 		if local.file("", name) != name { // the code would not find its file under another name
 			return fmt.Errorf("the file name %q is not allowed in %s, or collides with another name, so nothing "+

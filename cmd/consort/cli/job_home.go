@@ -91,7 +91,7 @@ func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.Home
 	}
 	defer archive.Close()
 
-	names := newLocalNames(root, a.system, func(message string) { a.notifyLine("%s", message) })
+	names := newLocalNames(private, a.system, func(message string) { a.notifyLine("%s", message) })
 	if err := addArchive(d, archive, names); err != nil {
 		return fmt.Errorf("read the archive of the home directory: %w", err)
 	}
@@ -107,16 +107,10 @@ func (a *App) getHome(ctx context.Context, c *userapi.Client, home *userapi.Home
 
 // addArchive makes the files of a tar file those of a delivery.
 func addArchive(d *delivery.Delivery, archive *os.File, names *localNames) error {
-	content := func(f *delivery.File) io.Reader { return io.NewSectionReader(archive, f.Source.(int64), f.Size) }
-	d.Hash = func(f *delivery.File) string {
-		sum := sha256.New()
-		_, _ = io.Copy(sum, content(f)) // Fetch meets the same error
-		return hex.EncodeToString(sum.Sum(nil))
-	}
 	d.Fetch = func(staging string, files []*delivery.File) error {
 		for _, f := range files {
 			err := atomicfile.WriteWith(filepath.Join(staging, f.Staged), 0o600, func(w io.Writer) error {
-				_, err := io.Copy(w, content(f))
+				_, err := io.Copy(w, io.NewSectionReader(archive, f.Source.(int64), f.Size))
 				return err
 			})
 			if err != nil {
@@ -135,11 +129,14 @@ func addArchive(d *delivery.Delivery, archive *os.File, names *localNames) error
 			return err
 		}
 		offset, err := archive.Seek(0, io.SeekCurrent)
-		if err != nil {
+		sum := sha256.New()
+		_, readErr := io.Copy(sum, entries)
+		if err := cmp.Or(err, readErr); err != nil {
 			return err
 		}
 
-		name := names.file("", header.Name)
-		d.Files = append(d.Files, &delivery.File{Path: name, Size: header.Size, Modified: header.ModTime, Source: offset})
+		file := &delivery.File{Path: names.file("", header.Name), Size: header.Size, Modified: header.ModTime, Source: offset}
+		file.SHA256 = hex.EncodeToString(sum.Sum(nil))
+		d.Files = append(d.Files, file)
 	}
 }

@@ -69,7 +69,7 @@ func (a *App) downloadResults(
 }
 
 func (f *resultDownload) notify(format string, args ...any) {
-	f.report(func() { f.app.notify("%s", safeLine(fmt.Sprintf(format, args...))) })
+	f.report(func() { f.app.notifyLine(format, args...) })
 }
 
 // fetchResults saves results in dir. It writes nothing if one of their files or folders is refused.
@@ -129,11 +129,6 @@ func (f *resultDownload) describe(ctx context.Context, job string, wanted []user
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("create the directory: %w", err)
 	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, fmt.Errorf("open the directory: %w", err)
-	}
-	defer root.Close()
 
 	d := &delivery.Delivery{Job: job, Dir: realPath(dir), Policy: delivery.Refuse, IsPlain: true}
 	d.Waiting = func() { f.app.notify(waitingForDownload, dir) }
@@ -141,7 +136,7 @@ func (f *resultDownload) describe(ctx context.Context, job string, wanted []user
 		d.Policy = delivery.Overwrite
 	}
 
-	names := newLocalNames(root, f.app.system, func(message string) { f.notify("%s", message) })
+	names := newLocalNames(dir, f.app.system, func(message string) { f.notify("%s", message) })
 	f.paths = map[string]string{}
 	for _, r := range wanted {
 		name := cmp.Or(r.FileName, r.ID)

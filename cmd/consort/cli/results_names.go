@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/text/cases"
 
+	"consort/shared/delivery"
 	"consort/shared/filelist"
 )
 
@@ -26,7 +28,7 @@ type localNames struct {
 	folders     map[[2]string]string // local paths, by the local path of the parent and the name at the server
 }
 
-func newLocalNames(dir *os.Root, s system, report func(string)) *localNames {
+func newLocalNames(dir string, s system, report func(string)) *localNames {
 	return &localNames{
 		system: s, report: report, ignoresCase: sync.OnceValue(func() bool { return ignoresCase(dir) }),
 		taken: map[string]bool{}, takenFolded: map[string]bool{}, folders: map[[2]string]string{},
@@ -90,12 +92,11 @@ func allowedName(name string) string {
 }
 
 // ignoresCase reports whether names that differ only in case are the same file in a folder, as on many network disks.
-func ignoresCase(dir *os.Root) bool {
+func ignoresCase(dir string) bool {
 	name := ".consort-" + rand.Text()
-	if err := dir.WriteFile(name, nil, 0o600); err != nil {
+	if os.MkdirAll(dir, 0o777) != nil || os.WriteFile(filepath.Join(dir, name), nil, 0o600) != nil {
 		return false // no download can be written either
 	}
-	defer dir.Remove(name)
-	_, err := dir.Lstat(strings.ToLower(name))
-	return err == nil
+	defer os.Remove(filepath.Join(dir, name))
+	return !delivery.IsGone(filepath.Join(dir, strings.ToLower(name)))
 }

@@ -264,7 +264,7 @@ func TestFolderResultWithoutTar(t *testing.T) {
 
 func TestLocalNames(t *testing.T) {
 	var messages []string
-	n := newLocalNames(nil, onLinux, func(message string) { messages = append(messages, message) })
+	n := newLocalNames("", onLinux, func(message string) { messages = append(messages, message) })
 	n.ignoresCase = func() bool { return true }
 	long := strings.Repeat("é", 200)
 	for _, c := range []struct {

@@ -48,13 +48,15 @@ func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (
 	for i, row := range rows {
 		isDone := f.origin.InPlace != "" || f.origin.HasTask(row.Name, row.Job)
 		tasks[i] = receive.Task{Name: row.Name, IsExpired: row.Expired}
-		if tasks[i].Job, err = f.jobOfTask(ctx, row, isDone); err != nil {
+		shown := filepath.Join(f.origin.Here, allowedName(row.Name))
+		if tasks[i].Job, err = f.jobOfRow(ctx, row, isDone, shown); err != nil {
 			return nil, err
 		}
-		isPending = isPending || !isDone && !row.Expired && hasEnded(tasks[i])
+		f.sayNotes(tasks[i].Job, shown)
+		isPending = isPending || !isDone && !row.Expired && hasEnded(tasks[i].Job)
 	}
 	if isPending && f.origin.InPlace == "" {
-		ended := slices.DeleteFunc(slices.Clone(tasks), func(t receive.Task) bool { return !hasEnded(t) })
+		ended := slices.DeleteFunc(slices.Clone(tasks), func(t receive.Task) bool { return !hasEnded(t.Job) })
 		if err := f.deliverTasks(ctx, ended); err != nil {
 			return nil, err
 		}
@@ -67,29 +69,6 @@ func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (
 		ends = append(ends, endOfScript(tasks[i].Job))
 	}
 	return ends, nil
-}
-
-func hasEnded(task receive.Task) bool { return task.Job.ID != "" && uws.Phase(task.Job.Phase).Final() }
-
-func (f *scriptFiles) jobOfTask(ctx context.Context, row userapi.SweepRow, isDone bool) (*userapi.Job, error) {
-	shown := filepath.Join(f.origin.Here, allowedName(row.Name))
-	if row.Expired && !isDone {
-		f.say(warningTopic("the files of these rows have expired"), shown)
-	}
-	if row.Job == "" || row.Expired {
-		return &userapi.Job{ID: row.Job, Phase: row.Phase, Reason: row.Reason}, nil
-	}
-
-	if row.Phase == string(uws.Aborted) && !isDone {
-		if err := f.awaitFiles(ctx, row.Job); err != nil {
-			return nil, err
-		}
-	}
-	job, err := f.c.Job(ctx, row.Job)
-	if err == nil {
-		f.sayNotes(job, shown)
-	}
-	return job, err
 }
 
 // deliverTasks delivers all tasks together, so that the result does not depend on which of them are new.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -117,16 +116,7 @@ func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (r
 	if err := checkIDAsName(job.ID); err != nil || len(job.Results) == 0 {
 		return out, err
 	}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return out, err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return out, err
-	}
-	defer root.Close()
-
-	names := newLocalNames(root, f.system, func(message string) { f.notifyLine("%s", message) })
+	names := newLocalNames(dir, f.system, func(message string) { f.notifyLine("%s", message) })
 	if findResult(job, script.FilesResult) != nil {
 		for page, err := range f.c.MemberPages(ctx, job.ID, script.FilesResult) {
 			if err != nil {

@@ -120,16 +120,7 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 	if f.origin.IsArray || f.origin.InPlace != "" {
 		return f.fetchTasks(ctx, rows)
 	}
-	if err := os.MkdirAll(f.origin.Results, 0o777); err != nil {
-		return nil, err
-	}
-	root, err := os.OpenRoot(f.origin.Results)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-
-	folders := newLocalNames(root, f.system, func(message string) { f.notify("%s", safeLine(message)) })
+	folders := newLocalNames(f.origin.Results, f.system, func(message string) { f.notify("%s", safeLine(message)) })
 	dirs := make([]string, len(rows))
 	isOfRow := map[string]bool{}
 	for i := range rows {
@@ -142,7 +133,7 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 	f.nameOtherRows(isOfRow)
 
 	ends := make([]error, len(rows))
-	err = fetchInParallel(ctx, len(rows), func(ctx context.Context, i int, report inTurn) error {
+	err := fetchInParallel(ctx, len(rows), func(ctx context.Context, i int, report inTurn) error {
 		job, err := f.fetchRow(ctx, rows[i], dirs[i])
 		if err != nil {
 			return err
@@ -171,41 +162,47 @@ func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
 
 // fetchRow delivers the files of a row unless its folder has them, and returns its job.
 func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir string) (*userapi.Job, error) {
-	job := &userapi.Job{ID: row.Job, Phase: row.Phase, Reason: row.Reason}
 	known := receive.ReadRowFolder(dir)
 	isFetched := known.IsWhole(dir, row.Job)
-	if row.Job == "" || row.Expired {
-		if row.Expired && !isFetched {
-			f.say(warningTopic("the files of these rows have expired"), dir)
-		}
-		if known.Sweep != "" && known.Job != row.Job {
-			f.say(earlierRows, dir)
-		}
-		return job, nil
-	}
 	isDone := isFetched && known.HasMetadata && f.origin.Fetch == nil
 	if isDone && row.Phase == string(uws.Completed) {
-		return job, nil
+		return summaryOf(row), nil
 	}
-
-	if row.Phase == string(uws.Aborted) && !isFetched {
-		if err := f.awaitFiles(ctx, row.Job); err != nil {
-			return nil, err
-		}
-	}
-	job, err := f.c.Job(ctx, row.Job)
+	job, err := f.jobOfRow(ctx, row, isFetched, dir)
 	if err != nil || isDone {
 		return job, err
 	}
 
 	f.sayNotes(job, dir)
-	if !uws.Phase(job.Phase).Final() { // the folder must not pass for complete
-		if known.Sweep != "" {
-			f.say(earlierRows, dir)
-		}
-		return job, nil
+	if !row.Expired && hasEnded(job) {
+		return job, f.fetch(ctx, job, dir)
 	}
-	return job, f.fetch(ctx, job, dir)
+	if known.Sweep != "" && known.Job != row.Job { // the folder must not pass for the row's results
+		f.say(earlierRows, dir)
+	}
+	return job, nil
+}
+
+func summaryOf(row userapi.SweepRow) *userapi.Job {
+	return &userapi.Job{ID: row.Job, Phase: row.Phase, Reason: row.Reason}
+}
+
+func hasEnded(job *userapi.Job) bool { return job.ID != "" && uws.Phase(job.Phase).Final() }
+
+// jobOfRow returns the job of a row or a task, once the server has its files. Messages call the row by a local path.
+func (f *scriptFiles) jobOfRow(ctx context.Context, row userapi.SweepRow, isFetched bool, local string) (*userapi.Job, error) {
+	if row.Expired && !isFetched {
+		f.say(warningTopic("the files of these rows have expired"), local)
+	}
+	if row.Job == "" || row.Expired {
+		return summaryOf(row), nil
+	}
+	if row.Phase == string(uws.Aborted) && !isFetched {
+		if err := f.awaitFiles(ctx, row.Job); err != nil {
+			return nil, err
+		}
+	}
+	return f.c.Job(ctx, row.Job)
 }
 
 // sayNotes reports the notes of a row. Many notes name their job, so only the first ones are shown.

@@ -171,11 +171,6 @@ func (a *App) getSweepResults(
 	if err := os.MkdirAll(f.dir, 0o777); err != nil {
 		return fmt.Errorf("create the directory: %w", err)
 	}
-	root, err := os.OpenRoot(f.dir)
-	if err != nil {
-		return fmt.Errorf("open the directory: %w", err)
-	}
-	defer root.Close()
 
 	recorded := a.recordDownloads(ctx, c, f.dir)
 	defer recorded.save()
@@ -186,7 +181,7 @@ func (a *App) getSweepResults(
 	step := recorded.step(s.ID, cmp.Or(s.Script, s.Definition), f.dir, words...)
 	step.Sweep = s.Name
 
-	planned, lacking := a.planRows(root, rows, results)
+	planned, lacking := a.planRows(f.dir, rows, results)
 	progress := a.newMeter()
 	for _, row := range planned {
 		progress.expect(row.wanted)
@@ -224,12 +219,12 @@ type plannedRow struct {
 }
 
 // planRows also describes the rows that lack some of the results.
-func (a *App) planRows(root *os.Root, rows []userapi.SweepRow, results []string) (planned []plannedRow, lacking []string) {
+func (a *App) planRows(top string, rows []userapi.SweepRow, results []string) (planned []plannedRow, lacking []string) {
 	var messages []string
-	folders := newLocalNames(root, a.system, func(message string) { messages = append(messages, safeLine(message)) })
+	folders := newLocalNames(top, a.system, func(message string) { messages = append(messages, safeLine(message)) })
 	for _, row := range rows {
 		messages = nil
-		dir := filepath.Join(root.Name(), folders.add("", row.Name))
+		dir := filepath.Join(top, folders.add("", row.Name))
 		job := &userapi.Job{ID: row.Job, Results: row.Results}
 		wanted, why := rowResults(row, job, results)
 		if _, err := os.Stat(dir); err == nil && len(wanted) == 0 && !row.Expired {

@@ -130,7 +130,7 @@ func TestLocalNamesOnEachSystem(t *testing.T) {
 		},
 	} {
 		isReported := false
-		n := newLocalNames(nil, s, func(string) { isReported = true })
+		n := newLocalNames("", s, func(string) { isReported = true })
 		n.ignoresCase = func() bool { return true }
 		for _, name := range names {
 			isReported = false

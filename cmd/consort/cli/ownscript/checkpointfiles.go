@@ -43,7 +43,7 @@ func (s *Script) addCheckpoints(ctx context.Context) error {
 func (s *Script) findCheckpoints(pattern string) []string {
 	found := []string{pattern}
 	if !s.exists(pattern) {
-		for local := range s.Origin.Products.Files() {
+		for local := range s.Origin.Products.Files {
 			found = append(found, s.relative(local))
 		}
 		found = slices.DeleteFunc(found, func(p string) bool { return !receive.Covers(pattern, p) || !s.isFile(p) })

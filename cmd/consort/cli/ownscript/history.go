@@ -18,7 +18,7 @@ func OpenHistory(stateDir, dir string, paths ...string) (*history.Record, error)
 	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) {
 		o := receive.Origin{Here: above}
 		_ = o.OpenProducts(stateDir) // "consort run" reports a damaged record
-		for local, made := range o.Products.Files() {
+		for local, made := range o.Products.Files {
 			if _, isKnown := record.At(local); isKnown {
 				continue
 			}

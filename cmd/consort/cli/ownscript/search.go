@@ -100,7 +100,7 @@ func (s *Script) newSearch(ctx context.Context) *search {
 		w.code = append(w.code, "\n"+s.codeOf(p)...)
 	}
 
-	for local := range s.Origin.Products.Files() {
+	for local := range s.Origin.Products.Files {
 		w.promise(local)
 	}
 	if s.Origin.ProjectLevels == 0 {
@@ -174,7 +174,7 @@ func (w *search) belongs(f *file, resolved string) bool {
 		}
 	}
 
-	made, isKnown := w.Origin.Products.Files()[resolved]
+	made, isKnown := w.Origin.Products.Files[resolved]
 	switch {
 	case !isKnown:
 		return false

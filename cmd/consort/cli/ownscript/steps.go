@@ -52,7 +52,7 @@ func (w *search) isKeptBack(made receive.Product) bool {
 		return false
 	}
 
-	first := w.Origin.Products.FirstRun(w.Origin.CommandID)
+	first := w.Origin.Products.FirstRuns[w.Origin.CommandID]
 	hasRun := !first.IsZero()
 	isOfLaterStep := hasRun && made.Since.After(first) && !w.suppliers[made.Main]
 	return isOfLaterStep || made.Command == w.Origin.CommandID
@@ -66,7 +66,7 @@ func (s *Script) trialOutputs() map[string]bool {
 		if f.info.IsDir() {
 			continue
 		}
-		made := s.Origin.Products.Files()[s.local(p)]
+		made := s.Origin.Products.Files[s.local(p)]
 		isOwn := made.Main != "" && made.Main == s.Origin.Main && made.SHA256 == f.SHA256
 		for part := range project.WithFolders(p) {
 			soFar, isSeen := isOutput[part]
@@ -84,9 +84,9 @@ func (s *Script) trialOutputs() map[string]bool {
 // findSuppliers returns the other scripts that had outputs before a repeatable command first ran. They are earlier steps.
 func (s *Script) findSuppliers() map[string]bool {
 	suppliers := map[string]bool{}
-	for _, made := range s.Origin.Products.Files() {
+	for _, made := range s.Origin.Products.Files {
 		isOther := made.Main != "" && made.Main != s.Origin.Main
-		if isOther && made.Since.Before(s.Origin.Products.FirstRun(s.Origin.CommandID)) {
+		if isOther && made.Since.Before(s.Origin.Products.FirstRuns[s.Origin.CommandID]) {
 			suppliers[made.Main] = true
 		}
 	}
@@ -121,7 +121,7 @@ func (s *Script) ReportProducts() {
 // reportOutdated warns of uploaded code whose newer version was withheld.
 func (s *Script) reportOutdated(context.Context) error {
 	byJob := map[string][]receive.Withheld{}
-	for local, old := range s.Origin.Products.Outdated() {
+	for local, old := range s.Origin.Products.Outdated {
 		p := s.Origin.Shown(local)
 		if f := s.files[p]; f != nil && f.SHA256 == old.SHA256 {
 			byJob[old.Job] = append(byJob[old.Job], receive.Withheld{Path: old.Path})

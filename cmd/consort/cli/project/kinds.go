@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"consort/shared/definition"
 )
 
 func Ending(p string) string { return strings.ToLower(path.Ext(p)) }
@@ -60,4 +62,10 @@ func ReadStart(local string, most int64) ([]byte, error) {
 	}
 	defer f.Close()
 	return io.ReadAll(io.LimitReader(f, most))
+}
+
+// IsLocalCode is IsCode for a file of this machine, which must exist.
+func IsLocalCode(local string) bool {
+	start, err := ReadStart(local, 4)
+	return err == nil && IsCode(filepath.ToSlash(local), definition.IsProgram(start))
 }

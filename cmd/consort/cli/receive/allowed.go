@@ -103,8 +103,7 @@ func (o *Origin) touchesCode(local string) bool {
 	if o.Results != o.Here && !project.IsAncestor(o.Shown(o.Results)) { // from there, nothing is imported but a package
 		return project.IsModule(p) && (isSearched(path.Dir(p)) || strings.HasPrefix(path.Base(p), "__init__."))
 	}
-	start, err := project.ReadStart(local, 4)
-	return project.IsModule(p) || err == nil && project.IsCode(p, definition.IsProgram(start))
+	return project.IsModule(p) || project.IsLocalCode(local)
 }
 
 func (o *Origin) AddCode(p string) {

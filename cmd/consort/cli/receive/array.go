@@ -27,7 +27,7 @@ type TaskFiles struct {
 
 // HasTask reports whether a task was delivered, and none of its files has been removed since.
 func (o *Origin) HasTask(name, job string) bool {
-	return o.Tasks[name].Job == job && !slices.ContainsFunc(slices.Collect(maps.Keys(o.Tasks[name].Files)), isGone)
+	return o.Tasks[name].Job == job && !slices.ContainsFunc(slices.Collect(maps.Keys(o.Tasks[name].Files)), delivery.IsGone)
 }
 
 // Task is the current job of a row of an array. An expired one has only the id and the phase of its job.
@@ -46,12 +46,22 @@ func (o *Origin) DeliverArray(ctx context.Context, d *delivery.Delivery, tasks [
 	expired := slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return !t.IsExpired })
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return t.IsExpired })
 	slices.SortStableFunc(tasks, func(a, b Task) int { return a.Job.Created.Compare(b.Job.Created) })
-	stores, err := o.receivedStores(d.Dir, tasks, folderOf)
-	if err != nil {
-		return Report{}, err
+	stores := map[string]delivery.Stores{} // by version
+	for _, task := range tasks {
+		hasStore := slices.ContainsFunc(task.Files, func(f *delivery.File) bool { return delivery.IsStoreMark(path.Base(f.Path)) })
+		for _, version := range []string{task.Job.DefinitionVersion, ""} {
+			if !hasStore || stores[version] != nil {
+				continue
+			}
+			folder, err := folderOf(version)
+			if err != nil {
+				return Report{}, err
+			}
+			stores[version] = o.storesIn(d.Dir, folder)
+		}
 	}
 
-	var held []heldFile
+	var held []Withheld
 	var results []delivery.Task
 	for _, task := range tasks {
 		files, withheld := o.admit(ctx, d, task.Outputs)
@@ -90,27 +100,6 @@ func receivedByAll(tasks []Task, folderOf FolderOf) map[string]string {
 		sums[f.Path] = f.SHA256
 	}
 	return sums
-}
-
-// receivedStores returns delivery.Task.Received for the versions of the tasks, and for the newest one.
-func (o *Origin) receivedStores(dir string, tasks []Task, folderOf FolderOf) (map[string]delivery.Stores, error) {
-	versions := map[string]bool{}
-	for _, task := range tasks {
-		if slices.ContainsFunc(task.Files, func(f *delivery.File) bool { return delivery.IsStoreMark(path.Base(f.Path)) }) {
-			versions[task.Job.DefinitionVersion] = true
-			versions[""] = true
-		}
-	}
-
-	stores := map[string]delivery.Stores{}
-	for version := range versions {
-		folder, err := folderOf(version)
-		if err != nil {
-			return nil, err
-		}
-		stores[version] = o.storesIn(dir, folder)
-	}
-	return stores, nil
 }
 
 // storesIn returns the stores of a folder, with the paths that they get below dir.

@@ -2,10 +2,7 @@ package receive
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -36,7 +33,7 @@ type Report struct {
 // Deliver puts the outputs of a job into d.Dir. d has the job and the way to fetch its files; Deliver adds the rest.
 // sweep is the name of a row's sweep, or "".
 func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string, out Outputs) (Report, error) {
-	var held []heldFile
+	var held []Withheld
 	d.Files, held = o.admit(ctx, d, out)
 	if sweep != "" {
 		d.Row = &rowMarker{sweep: sweep, delivery: d}
@@ -53,7 +50,7 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 
 // admit returns the files of a job that may be delivered, with their paths below d.Dir, and those that may not. It adds
 // the job's directories to d, and the paths that must stay.
-func (o *Origin) admit(ctx context.Context, d *delivery.Delivery, out Outputs) (files []*delivery.File, held []heldFile) {
+func (o *Origin) admit(ctx context.Context, d *delivery.Delivery, out Outputs) (files []*delivery.File, held []Withheld) {
 	for _, f := range out.Files {
 		if o.IsArray && f.Path == o.StoredValues() { // it is in the table
 			continue
@@ -64,7 +61,7 @@ func (o *Origin) admit(ctx context.Context, d *delivery.Delivery, out Outputs) (
 		}
 		written := o.WrittenPath(d.Dir, f.Path)
 		if why != "" {
-			held = append(held, heldFile{Withheld{local, written, why}, f.SHA256, out.Job.ID})
+			held = append(held, Withheld{Local: local, Path: written, Why: why, sha256: f.SHA256, job: out.Job.ID})
 		}
 
 		admitted := *f
@@ -94,7 +91,7 @@ func relative(dir, local string) string {
 }
 
 // run adds to a delivery what this machine knows, runs it, and records the outputs.
-func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []heldFile, hasCompleted bool) (Report, error) {
+func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []Withheld, hasCompleted bool) (Report, error) {
 	d.Remembered = o.rememberedHash
 	d.IsInProject = d.Dir == o.Here
 	for _, p := range o.LeftOut {
@@ -103,14 +100,17 @@ func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []heldFile,
 		}
 	}
 
-	report, err := d.Run(ctx)
-	o.noteProducts(d, report, hasCompleted)
-	o.noteOutputs(d, report, err == nil)
-	o.noteOutdated(ctx, held)
+	delivered, err := d.Run(ctx)
+	report := Report{Report: delivered, Withheld: o.lacking(ctx, held)}
 	if o.IsArray || o.OnlyNamed && d.IsInProject { // the other files belong to the other tasks or steps
 		delete(report.Paths, delivery.Leftover)
 	}
-	return Report{Report: report, Withheld: o.lacking(ctx, held)}, err
+
+	noting.Lock()
+	defer noting.Unlock()
+	o.noteProducts(d, report, hasCompleted)
+	o.noteOutputs(d, delivered, err == nil)
+	return report, err
 }
 
 // given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.
@@ -140,13 +140,8 @@ func (o *Origin) given(d *delivery.Delivery, hasCompletedWith func(p string) boo
 		if o.isProduct(local, sum) {
 			resolved := delivery.WithoutLinks(local)
 			given.IsRemovable = isRemoved[p] && resolved == local // the script may have removed only a link
-			given.IsRoutine = o.Products.Files()[resolved].IsWritten && hasCompletedWith(p)
+			given.IsRoutine = o.Products.Files[resolved].IsWritten && hasCompletedWith(p)
 		}
 		return given
 	}
-}
-
-func isGone(local string) bool {
-	_, err := os.Lstat(local)
-	return errors.Is(err, fs.ErrNotExist)
 }

@@ -60,7 +60,7 @@ type Origin struct {
 
 	Step *history.Step `json:"-"` // gets the delivered files; may be nil
 
-	Products *Products        `json:"-"` // see OpenProducts
+	Products Products         `json:"-"` // see OpenProducts
 	Hashes   *hashindex.Index `json:"-"` // nil after --attach
 }
 

@@ -10,28 +10,25 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/atomicfile"
-	"consort/shared/definition"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
-	"consort/shared/filelock"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
 // Products remembers which job has produced each file that was delivered for one project. The record is outside the
-// project, so that neither a job nor a clone can bring one. A nil *Products knows no files.
+// project, so that neither a job nor a clone can bring one. Callers must still compare the content of a file.
 type Products struct {
-	file  string
-	known productRecord // as it was read
-
-	mu    sync.Mutex
-	added productRecord
+	productRecord // as it was read
+	added         productRecord
+	file          string
 }
 
 // productRecord is the content of the file.
@@ -84,65 +81,39 @@ func (r *productRecord) add(more productRecord) {
 // OpenProducts reads the record of the project from a directory with the client's state. After an error, the record
 // begins anew.
 func (o *Origin) OpenProducts(stateDir string) error {
+	top := o.Local(o.Top())
+	o.Products = Products{productRecord: newRecord(top), added: newRecord(top)}
 	if stateDir == "" {
 		return nil
 	}
-	top := o.Local(o.Top())
-	o.Products = &Products{
-		file:  filepath.Join(stateDir, "produced", filelist.Hash([]byte(top))[:32]+".json"),
-		known: newRecord(top),
-		added: newRecord(top),
-	}
-
-	if err := o.Products.readInto(&o.Products.known); err != nil {
+	o.Products.file = filepath.Join(stateDir, "produced", filelist.Hash([]byte(top))[:32]+".json")
+	if err := o.Products.read(o.Products.file); err != nil {
 		return fmt.Errorf("cannot read which files earlier jobs have produced: %s: %w", o.Products.file, err)
 	}
 	return nil
 }
 
-func (r *Products) readInto(record *productRecord) error {
-	text, err := os.ReadFile(r.file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-
+// read leaves the record as it is if the file is missing or damaged.
+func (r *productRecord) read(file string) error {
 	var stored productRecord
-	if err := json.Unmarshal(text, &stored); err != nil {
-		return err
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &stored)
 	}
-	record.add(stored)
-	return nil
-}
-
-// Files returns the known files. The caller must still compare their content.
-func (r *Products) Files() map[string]Product {
-	if r == nil {
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		r.add(stored)
 		return nil
 	}
-	return r.known.Files
+	return err
 }
-
-// Outdated returns the code of which a job has written another version, by absolute path.
-func (r *Products) Outdated() map[string]Outdated {
-	if r == nil {
-		return nil
-	}
-	return r.known.Outdated
-}
-
-// FirstRun returns when a repeatable command has first completed, or the zero time.
-func (r *Products) FirstRun(commandID string) time.Time { return r.known.FirstRuns[commandID] }
 
 // isProduct reports whether one of the user's jobs has delivered a content to a path.
 func (o *Origin) isProduct(local, sha256 string) bool {
-	if sha256 == "" || len(o.Products.Files()) == 0 {
+	if sha256 == "" || len(o.Products.Files) == 0 {
 		return false
 	}
 	resolved := delivery.WithoutLinks(local)
-	return o.Products.Files()[resolved].SHA256 == sha256 && o.mayBeProduct(local) && o.mayBeProduct(resolved)
+	return o.Products.Files[resolved].SHA256 == sha256 && o.mayBeProduct(local) && o.mayBeProduct(resolved)
 }
 
 // mayBeProduct excludes the files that programs load without being asked.
@@ -151,28 +122,30 @@ func (o *Origin) mayBeProduct(local string) bool {
 	return !project.IsLoadedUnasked(p) && !o.IsDependencyList(p)
 }
 
-// noteProducts adds the files of a delivery that have got their own names.
-func (o *Origin) noteProducts(d *delivery.Delivery, report delivery.Report, hasCompleted bool) {
-	if o.Products == nil {
-		return
-	}
-	r := o.Products
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if o.IsRepeatable && hasCompleted && r.known.FirstRuns[o.CommandID].IsZero() {
+// noteProducts adds the files of a delivery that have got their own names. It also remembers the code that a job has
+// rebuilt in vain, so that the next job does not run it unnoticed.
+func (o *Origin) noteProducts(d *delivery.Delivery, report Report, hasCompleted bool) {
+	r := &o.Products
+	if o.IsRepeatable && hasCompleted && r.FirstRuns[o.CommandID].IsZero() {
 		r.added.FirstRuns[o.CommandID] = o.Started
 	}
 	for p, backup := range report.Routine {
 		r.added.Routine[delivery.WithoutLinks(filepath.Join(d.Dir, p))] = backup
 	}
 
+	for _, w := range report.Withheld {
+		if w.Why == WhyCode && w.localSHA256 != "" {
+			r.added.Outdated[w.Local] = Outdated{w.localSHA256, w.job, w.Path}
+		}
+	}
+
 	for f, outcome := range report.Placed {
 		local := filepath.Join(d.Dir, f.Path)
-		if !o.mayBeProduct(local) || outcome == delivery.Identical && (f.IsRepeat || isLocalCode(local)) {
+		if !o.mayBeProduct(local) || outcome == delivery.Identical && (f.IsRepeat || project.IsLocalCode(local)) {
 			continue // a server could echo the user's own script, and then replace it
 		}
 		resolved := delivery.WithoutLinks(local)
-		known := r.known.Files[resolved]
+		known := r.Files[resolved]
 		isNew := outcome == delivery.Written && f.Change != siteapi.PassedOn && f.SHA256 != o.Sent[o.Shown(local)]
 		r.added.Files[resolved] = Product{
 			SHA256: f.SHA256, Size: f.Size, Federation: o.Federation, Job: f.Source.(Source).Job,
@@ -182,85 +155,88 @@ func (o *Origin) noteProducts(d *delivery.Delivery, report delivery.Report, hasC
 	}
 }
 
-func isLocalCode(local string) bool {
-	start, _ := project.ReadStart(local, 4)
-	return project.IsCode(local, definition.IsProgram(start))
-}
-
-// noteOutdated remembers the code that a job has rebuilt in vain, so that the next job does not run it unnoticed.
-func (o *Origin) noteOutdated(ctx context.Context, held []heldFile) {
-	if o.Products == nil {
-		return
-	}
-	o.Products.mu.Lock()
-	defer o.Products.mu.Unlock()
-	for _, f := range held {
-		if f.Why != WhyCode {
-			continue
-		}
-		if sum := o.hashOf(ctx, f.Local); sum != "" && sum != f.sha256 {
-			o.Products.added.Outdated[f.Local] = Outdated{sum, f.job, f.Path}
-		}
-	}
-}
-
-// SaveProducts adds the delivered files to the record. Then it removes the routine backups that have a successor.
+// SaveProducts adds the delivered files to the record, and forgets those that no longer exist. Then it removes the
+// routine backups that have a successor.
 func (o *Origin) SaveProducts(ctx context.Context) error {
-	r := o.Products
-	if r == nil || len(r.added.Files)+len(r.added.Outdated)+len(r.added.FirstRuns)+len(r.added.Routine) == 0 {
+	r := &o.Products
+	if r.file == "" || len(r.added.Files)+len(r.added.Outdated)+len(r.added.FirstRuns)+len(r.added.Routine) == 0 {
 		return nil
 	}
-	earlier, err := r.save(ctx)
+	endTurn, err := delivery.TakeTurn(ctx, filepath.Dir(r.file), nil) // for the parallel steps of a pipeline
 	if err != nil {
 		return err
 	}
-
-	for unit, latest := range r.added.Routine {
-		if backup, found := earlier[unit]; found && backup.Path != latest.Path {
-			_ = backup.RemoveIfUnchanged(ctx) // what stays only takes space
-		}
-	}
-	return nil
-}
-
-// save also forgets the files that no longer exist, and returns the routine backups that the record had before. Parallel
-// steps of a pipeline take turns.
-func (r *Products) save(ctx context.Context) (map[string]delivery.Backup, error) {
-	lock, err := lockDir(ctx, filepath.Dir(r.file))
-	if err != nil {
-		return nil, err
-	}
-	defer lock.Close()
-
-	record := newRecord(r.known.Project)
-	_ = r.readInto(&record) // OpenProducts has reported a damaged record
-	maps.DeleteFunc(record.Files, func(local string, _ Product) bool { return isGone(local) })
-	maps.DeleteFunc(record.Outdated, func(local string, _ Outdated) bool { return isGone(local) })
-	maps.DeleteFunc(record.Routine, func(_ string, b delivery.Backup) bool { return isGone(b.Path) })
+	record := newRecord(r.Project)
+	_ = record.read(r.file) // OpenProducts has reported a damaged record
+	maps.DeleteFunc(record.Files, func(local string, _ Product) bool { return delivery.IsGone(local) })
+	maps.DeleteFunc(record.Outdated, func(local string, _ Outdated) bool { return delivery.IsGone(local) })
+	maps.DeleteFunc(record.Routine, func(_ string, b delivery.Backup) bool { return delivery.IsGone(b.Path) })
 	earlier := maps.Clone(record.Routine)
 	record.add(r.added)
 
-	text, err := json.Marshal(record)
-	if err != nil {
-		return nil, err
-	}
-	return earlier, atomicfile.Write(r.file, text, 0o600)
-}
+	text, _ := json.Marshal(record) // it has only texts, numbers and times
+	err = atomicfile.Write(r.file, text, 0o600)
+	endTurn()
 
-// lockDir creates a directory, and holds its lock until the returned file is closed.
-func lockDir(ctx context.Context, dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, err
-	}
-
-	for !filelock.Try(lock) {
-		if err := retry.Sleep(ctx, 10*time.Millisecond); err != nil {
-			return nil, errors.Join(err, lock.Close())
+	for unit, latest := range r.added.Routine {
+		if backup, found := earlier[unit]; err == nil && found && backup.Path != latest.Path {
+			_ = backup.RemoveIfUnchanged(ctx) // what stays only takes space
 		}
 	}
-	return lock, nil
+	return err
+}
+
+// noting guards the records of an Origin, because the rows of a sweep are delivered in parallel.
+var noting sync.Mutex
+
+// noteOutputs adds the files of a delivery to Origin.Step. isWhole is false if the delivery has failed.
+func (o *Origin) noteOutputs(d *delivery.Delivery, report delivery.Report, isWhole bool) {
+	if o.Step == nil {
+		return
+	}
+	job := d.Job
+	for _, f := range d.Files {
+		outcome, isInPlace := report.Placed[f]
+		if !isInPlace && !isWhole || f.IsRepeat && outcome != delivery.Written {
+			continue
+		}
+		source := f.Source.(Source)
+		job = source.Job
+		resolved := delivery.WithoutLinks(filepath.Join(d.Dir, f.Path))
+		content := history.Content{SHA256: f.SHA256, Size: f.Size}
+		o.Step.Add(resolved, history.Output{Content: content, Job: job, Result: source.Name()})
+
+		if !isInPlace { // the user's version was kept, so its time says nothing about this content
+			out := o.Step.Outputs[resolved]
+			out.Content = content
+			o.Step.Outputs[resolved] = out
+		}
+	}
+
+	for _, p := range slices.Concat(d.Removed, report.Gone) {
+		local := filepath.Join(d.Dir, p)
+		if _, wasSent := o.Sent[p]; wasSent && d.Dir == o.Here && delivery.IsGone(local) {
+			o.Step.Add(delivery.WithoutLinks(local), history.Output{Job: job})
+		}
+	}
+}
+
+// NoteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.
+func (o *Origin) NoteFetchedRow(ctx context.Context, dir, job string) {
+	row := ReadRowFolder(dir)
+	if row.Job != job {
+		return
+	}
+
+	noting.Lock()
+	defer noting.Unlock()
+	for below, sum := range row.Files {
+		local := delivery.WithoutLinks(filepath.Join(dir, below))
+		if _, isNoted := o.Step.Outputs[local]; isNoted || !filepath.IsLocal(below) {
+			continue
+		}
+		if info, err := os.Stat(local); err == nil && o.hashOf(ctx, local) == sum {
+			o.Step.Add(local, history.Output{Content: history.ContentOf(info, sum), Job: job})
+		}
+	}
 }

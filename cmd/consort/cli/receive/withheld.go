@@ -17,15 +17,12 @@ type Withheld struct {
 	Local string // where it would be
 	Path  string // as the script has written it
 	Why   string
-}
 
-type heldFile struct {
-	Withheld
-	sha256, job string
+	job, sha256, localSHA256 string
 }
 
 // lacking returns the withheld files that are not here anyway. A dataset counts as one file.
-func (o *Origin) lacking(ctx context.Context, held []heldFile) (all []Withheld) {
+func (o *Origin) lacking(ctx context.Context, held []Withheld) (all []Withheld) {
 	var paths []string
 	for _, f := range held {
 		paths = append(paths, f.Path)
@@ -37,8 +34,8 @@ func (o *Origin) lacking(ctx context.Context, held []heldFile) (all []Withheld) 
 		if dataset := unit.Path; unit.Kind.IsDir() && project.IsHiddenOutput(dataset) == project.IsHiddenOutput(f.Path) {
 			below := filepath.FromSlash(strings.TrimPrefix(f.Path, dataset))
 			all = append(all, Withheld{Local: strings.TrimSuffix(f.Local, below), Path: dataset, Why: f.Why})
-		} else if o.hashOf(ctx, f.Local) != f.sha256 {
-			all = append(all, f.Withheld)
+		} else if f.localSHA256 = o.hashOf(ctx, f.Local); f.localSHA256 != f.sha256 {
+			all = append(all, f)
 		}
 	}
 	return slices.Compact(all)
