@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,8 @@ import (
 	"consort/shared/shellword"
 	"consort/shared/testenv"
 )
+
+var finalPhase = regexp.MustCompile(`(?m)^phase +(COMPLETED|ERROR|ABORTED|ARCHIVED)`)
 
 // TestFreeSiteTakesJobsWithPackages has three coordinators and two sites. Somebody else fills the Slurm of "full", so the
 // batch job that installs the packages never starts there. The disk of "small" cannot hold the inputs of all jobs.
@@ -80,12 +83,15 @@ func TestFreeSiteTakesJobsWithPackages(t *testing.T) {
 	moved := 0
 	for job, want := range want {
 		var shown string
-		eventuallyWithin(o, 3*waitLimit, "the job completes", func() error {
-			if shown = o.shell(consort + "job get " + job); !strings.Contains(shown, "COMPLETED") {
+		eventuallyWithin(o, 3*waitLimit, "the job ends", func() error {
+			if shown = o.shell(consort + "job get " + job); !finalPhase.MatchString(shown) {
 				return fmt.Errorf("it is:\n%s", shown)
 			}
 			return nil
 		})
+		if !strings.Contains(finalPhase.FindString(shown), "COMPLETED") {
+			t.Fatalf("want the phase COMPLETED, got:\n%s\nits standard error:\n%s", shown, o.shell(consort+"job logs --stderr "+job))
+		}
 		if strings.Contains(shown, "for the installation of its packages") {
 			moved++
 		}
