@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +25,8 @@ type Folder struct {
 	Dir, Job string
 	Sweep    string // of a row, whose folder belongs to its job alone
 	Modes    *Modes
+	// Removed has the SHA-256 of files that the job has removed. Deliver moves them to the backup if they are unchanged.
+	Removed map[string]string
 }
 
 // Check makes the folder, and fails if the job could not leave anything there.
@@ -75,6 +79,10 @@ func Output(name, original string, size int64, modified time.Time) *delivery.Fil
 // repeat it after a restart. For others, see delivery.Delivery.
 func (f *Folder) Deliver(ctx context.Context, outputs []*delivery.File, others ...string) (*delivery.Delivery, delivery.Report, error) {
 	d := &delivery.Delivery{Job: f.Job, Dir: f.Dir, Others: others, Durable: true}
+	d.Removed = slices.Collect(maps.Keys(f.Removed))
+	d.Received = func(p string) delivery.Given {
+		return delivery.Given{SHA256: f.Removed[p], IsRemovable: f.Removed[p] != ""}
+	}
 	d.Hash = func(file *delivery.File) string { return delivery.Hash(ctx, file.Source.(string)) }
 	d.Fetch = func(staging string, files []*delivery.File) error { return f.stageAll(ctx, staging, files) }
 	if f.Sweep != "" {

@@ -38,6 +38,24 @@ func TestArrayFillsStore(t *testing.T) {
 	u.ok(`consort run --array 0-1 sh -c 'echo task$SLURM_ARRAY_TASK_ID >z/0' z`, "different versions", "z/0")
 }
 
+// TestArrayFillsStoreAtSite replaces the store of an earlier run, and repeats one task with an edited script.
+func TestArrayFillsStoreAtSite(t *testing.T) {
+	u := atOwnDev(t)
+	const fill = "echo new >z/$i; rm z/gone$i"
+	u.ok("mkdir -p z ~/out/z; echo meta | tee {.,~/out}/z/.zarray; echo old | tee z/{0,1,2,gone0,gone1,gone2,kept} ~/out/z/stale")
+	u.writeArray("[ $i != 1 ] || exit 1; " + fill)
+	u.want(1, "consort run --name fill -d local:~/out job")
+	u.wantStore("~/out/z", ".zarray:meta 0:new 1:old 2:new gone1:old kept:old")
+	u.ok("cat ~/out/.consort-replaced/*/z/stale", "old")
+
+	u.writeArray(fill)
+	u.ok("consort run --name fill --only-failed -d local:~/out job", "!of a store too")
+	u.wantStore("~/out/z", ".zarray:meta 0:new 1:new 2:new kept:old")
+
+	u.writeArray("echo $i >z/0")
+	u.ok("consort run -d local:~/out job", `has changed these files of a store too: "z/0"`)
+}
+
 // TestStoreAfterOnlyFailed repeats one task with a project that already has the chunks of the other tasks.
 func TestStoreAfterOnlyFailed(t *testing.T) {
 	u := atDev(t)

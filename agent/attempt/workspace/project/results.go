@@ -54,11 +54,19 @@ func leaveAtSite(ctx context.Context, o *workspace.OnDisk, d *definition.Definit
 	}
 	to := resultFolder(o, d)
 	to.Modes = OutputModes(o, given)
-	outputs, report, err := to.Deliver(ctx, outputsToLeave(o, d.Script.Directory, all))
+	array, received := "", map[string]string{}
+	if d.IsArray() {
+		array = o.Lease.Sweep
+		for _, f := range given {
+			received[script.ResultPathWithin(d.Script.Directory, f.Path)] = f.SHA256
+		}
+	}
+	outputs, report, err := deliverWithStores(ctx, o, to, array, received, outputsToLeave(o, d.Script.Directory, all))
 	if d.IsArray() { // the other files belong to the other tasks
 		delete(report.Paths, delivery.Leftover)
-		o.Notes.List("each task replaces a whole dataset at the site, so other tasks' chunks may have moved to the backup "+
-			"(leave out -d SITE:, or use --chdir)", report.Paths[delivery.MovedAway], "")
+		o.Notes.List("the task replaced whole datasets that are from another run, have other metadata, or are no Zarr "+
+			"stores; the previous versions, which may have the work of other tasks, were saved as",
+			slices.DeleteFunc(report.Paths[delivery.BackedUp], func(p string) bool { return p == outputs.BackupDir() || !isDir(p) }), "")
 	}
 	noteDelivery(o, outputs, report)
 	if err != nil {
@@ -71,6 +79,11 @@ func leaveAtSite(ctx context.Context, o *workspace.OnDisk, d *definition.Definit
 	return slices.DeleteFunc(all, func(f job.Output) bool { return f.Output == d.Main().Name })
 }
 
+func isDir(p string) bool {
+	info, err := os.Stat(p)
+	return err == nil && info.IsDir()
+}
+
 func outputsToLeave(o *workspace.OnDisk, directory string, all []job.Output) (outputs []*delivery.File) {
 	for _, f := range all {
 		name := path.Clean(script.ResultPathWithin(directory, f.Path))
@@ -78,14 +91,16 @@ func outputsToLeave(o *workspace.OnDisk, directory string, all []job.Output) (ou
 			name += "/"
 		}
 		if !filelist.IsFolder(f.Path) || !script.IsFrame(directory, f.Path) {
-			outputs = append(outputs, inplace.Output(name, filepath.Join(o.Work(), f.LocalPath()), f.Size, time.Unix(0, f.ModifiedNs)))
+			output := inplace.Output(name, filepath.Join(o.Work(), f.LocalPath()), f.Size, time.Unix(0, f.ModifiedNs))
+			output.Change = f.Change
+			outputs = append(outputs, output)
 		}
 	}
 	return outputs
 }
 
 func noteDelivery(o *workspace.OnDisk, d *delivery.Delivery, report delivery.Report) {
-	if _, err := os.Stat(d.BackupDir()); err == nil { // the report lacks what was done before a restart of the agent
+	if isDir(d.BackupDir()) { // the report lacks what was done before a restart of the agent
 		o.Notes.Add("the job's outputs replaced existing files; the previous versions are in %s", d.BackupDir())
 	}
 

@@ -1,0 +1,124 @@
+package project
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"consort/agent/attempt/job/jobtest"
+	"consort/agent/attempt/workspace/workspacetest"
+)
+
+func TestTasksFillStoreAtSite(t *testing.T) {
+	const (
+		create   = "mkdir z; echo m >z/.zarray; "
+		group    = "mkdir -p z/$a; echo g >z/.zgroup; echo m >z/$a/.zarray; echo $a >z/$a/0"
+		table    = "mkdir z; echo t | tee z/table.dat z/table.info; "
+		conflict = `too: "z/0"`
+		whole    = "replaced whole datasets"
+	)
+	given := []string{"z/.zarray", "m", "z/0", "old", "z/1", "old"}
+	type task struct {
+		array, command string // a job without an array is no task
+		files          []string
+	}
+	for name, c := range map[string]struct {
+		tasks              []task
+		want, backup, note string
+	}{
+		"each task creates the store": {
+			tasks: []task{{"s1", create + "echo a >z/0", nil}, {"s1", create + "echo b >z/1", nil}},
+			want:  ".zarray:m 0:a 1:b",
+		},
+		"each task adds an array": {
+			tasks: []task{{"s1", "a=x; " + group, nil}, {"s1", "a=y; " + group, nil}},
+			want:  ".zgroup:g x/.zarray:m x/0:x y/.zarray:m y/0:y",
+		},
+		"received store": {
+			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo b >z/1", given}},
+			want:  ".zarray:m 0:a 1:b", backup: "j1/z/1:old",
+		},
+		"removed chunks": {
+			tasks: []task{{"s1", "rm z/0", given}, {"s1", "rm z/1", given}, {"s1", "echo c >z/2", given}},
+			want:  ".zarray:m 2:c", backup: "j1/z/1:old",
+		},
+		"chunks of an earlier array": {
+			tasks: []task{{"s1", create + "echo a >z/0", nil}, {"s2", create + "echo b >z/1", nil}, {"s2", create + "echo c >z/2", nil}},
+			want:  ".zarray:m 1:b 2:c", backup: "j1/z/.zarray:m j1/z/0:a", note: whole,
+		},
+		"another job has replaced the store": {
+			tasks: []task{{"s1", create, nil}, {"", create + "echo b >z/1", nil}, {"s1", create + "echo c >z/2", nil}},
+			want:  ".zarray:m 2:c", backup: "j2/z/.zarray:m j2/z/1:b", note: whole,
+		},
+		"another version was submitted": {
+			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo c >z/2", given[:2]}},
+			want:  ".zarray:m 2:c", backup: "j1/z/.zarray:m j1/z/0:a j1/z/1:old", note: whole,
+		},
+		"changed metadata": {
+			tasks: []task{{"s1", "echo a >z/0", given[:2]}, {"s1", "echo n >z/.zarray; echo b >z/1", given[:2]}},
+			want:  ".zarray:n 1:b", backup: "j1/z/.zarray:m j1/z/0:a", note: whole,
+		},
+		"table": {
+			tasks: []task{{"s1", table + "echo a >z/0", nil}, {"s1", table, nil}},
+			want:  "table.dat:t table.info:t", backup: "j1/z/0:a j1/z/table.dat:t j1/z/table.info:t", note: whole,
+		},
+		"two tasks write one chunk": {
+			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo b >z/0", given}},
+			want:  ".zarray:m 0:b 1:old", backup: "j1/z/0:a", note: conflict,
+		},
+		"a written chunk is removed": {
+			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "rm z/0", given}},
+			want:  ".zarray:m 0:a 1:old", note: conflict,
+		},
+		"a removed chunk is written": {
+			tasks: []task{{"s1", "rm z/0", given}, {"s1", "echo b >z/0", given}},
+			want:  ".zarray:m 0:b 1:old", note: conflict,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, notes := t.TempDir(), ""
+			for i, task := range c.tasks {
+				j := jobtest.New(t)
+				j.Lease.Job = fmt.Sprint("j", i)
+				j.Lease.Sweep = task.array
+				text := fmt.Sprintf("script.site = { name = 'tycho.ada', results = %q }\n", dir)
+				if task.array != "" {
+					text += "run.environment.SLURM_ARRAY_JOB_ID = '7'"
+				}
+				b := workspacetest.Script(t, j, task.command, text, withNewlines(task.files)...)
+				e := workspacetest.Run(t, workspacetest.Prepare(t, newCopy(j), b))
+				for range 2 { // as after a restart of the agent
+					workspacetest.WantOutputs(t, newCopy(j), b, e)
+				}
+				notes += jobtest.Notes(j) + "\n"
+			}
+
+			wantFiles(t, dir+"/z", c.want)
+			wantFiles(t, dir+"/.consort-replaced", c.backup)
+			for _, note := range []string{conflict, whole} {
+				if strings.Contains(notes, note) != (note == c.note) {
+					t.Errorf("got the notes %q, want %q and no other warning", notes, c.note)
+				}
+			}
+		})
+	}
+}
+
+// withNewlines gives pairs of path and content the content that echo would write.
+func withNewlines(files []string) (pairs []string) {
+	for i := 0; i < len(files); i += 2 {
+		pairs = append(pairs, files[i], files[i+1]+"\n")
+	}
+	return pairs
+}
+
+// wantFiles compares all files below a directory, which are written as PATH:CONTENT.
+func wantFiles(t *testing.T, dir, want string) {
+	t.Helper()
+	const list = `[ ! -d "$0" ] || { cd "$0"; grep -r --exclude .gitignore '' . | cut -c3- | LC_ALL=C sort | xargs; }`
+	out, err := exec.Command("sh", "-c", list, dir).Output()
+	if got := strings.TrimSpace(string(out)); err != nil || got != want {
+		t.Errorf("%s has %q (%v), want %q", dir, got, err, want)
+	}
+}
