@@ -16,6 +16,7 @@ import (
 
 	"consort/agent/agenttest"
 	"consort/agent/staging"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
 )
@@ -144,6 +145,28 @@ func TestJobsGetTheSpaceOfTheCache(t *testing.T) {
 	s.await(refs...)
 
 	s.await(s.queue(23, 3*mib/2, "head -c 16M /dev/zero >scratch || exit 1", 16*mib))
+}
+
+// TestJobWaitsForTheScratchSpaceOfEndedJobs has a job whose files stay after it has passed on its slot.
+func TestJobWaitsForTheScratchSpaceOfEndedJobs(t *testing.T) {
+	const fill = "head -c 11M /dev/zero >scratch || { rm scratch; exit 1; }" // the agent needs room to report a failure
+	s := newSmallSite(t)
+	ended := s.queue(1, 1, fill, 11*mib)
+	s.c.Change(ended, func(j *agenttest.Job) { j.KeepAttempt = true })
+	s.start()
+	s.c.WaitPhase(ended, "COMPLETED")
+	s.await(s.queue(2, 1, "true", mib), s.queue(3, 1, "true", definition.DefaultSize)) // these need not wait
+
+	next := s.queue(4, 1, fill, 11*mib)
+	j := s.c.Wait(next, "a wait for disk space", func(j agenttest.Job) bool {
+		return j.EndReported || strings.Contains(j.Facts.Reason, "waits for disk space")
+	})
+	if j.EndReported {
+		t.Fatalf("the job is %s (%s), want that it waits for the space of the ended job", j.Phase, j.Message)
+	}
+
+	s.c.Change(ended, func(j *agenttest.Job) { j.KeepAttempt = false })
+	s.await(next)
 }
 
 func TestInputsThatDoNotFitTwice(t *testing.T) {

@@ -50,6 +50,12 @@ func (c *Cache) spare() usage {
 	return spareOn(disk, c.cfg.MinFree)
 }
 
+// LacksRoom reports whether a directory's disk has less than so many bytes free, beside what the agent needs.
+func (c *Cache) LacksRoom(dir string, bytes int64) bool {
+	var disk unix.Statfs_t
+	return unix.Statfs(dir, &disk) == nil && disk.Blocks > 0 && spareOn(disk, c.cfg.MinFree).bytes < bytes
+}
+
 // SharesDisk reports whether the cache is on the same file system as a directory. It asks only the directory's file
 // system, because the cache's file server can hang.
 func (c *Cache) SharesDisk(dir string) bool {

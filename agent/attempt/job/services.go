@@ -120,6 +120,9 @@ type Permission struct {
 type DiskNeed struct {
 	Inputs  int64 // while they are placed
 	Scratch int64 // until the code has ended
+	InSlots int64 // the part of Scratch that jobs with a slot have named
+
+	Ended int64 // the scratch space of ended jobs, which becomes free when their files are removed
 }
 
 // ErrUndecided means that the site's policy neither allows nor refuses a job, because it cannot be read.
