@@ -321,7 +321,7 @@ type verifier struct {
 
 // newGrowing returns a verifier for a file whose size is not known.
 func (c *Cache) newGrowing(f *os.File) *verifier {
-	return &verifier{f: f, sum: sha256.New(), size: math.MaxInt64, cache: c, checkAt: roomStep}
+	return &verifier{f: f, sum: sha256.New(), size: math.MaxInt64, cache: c}
 }
 
 // roomStep is how many bytes such a file grows between two looks at the free space.
