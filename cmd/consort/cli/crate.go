@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/ids"
 )
@@ -101,7 +101,7 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	e.Scanner = c.newScanner()
 	e.Dir = realPath(".")
 	inProject := directoryInProject(e.Dir, args[0])
-	e.Project = ownscript.ProjectOf(inProject)
+	e.Project = project.Of(inProject)
 
 	e.Citation, err = c.citation.read(inProject, c.notifyLine)
 	if err != nil {
@@ -141,7 +141,7 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 // directoryInProject returns the working directory, unless only the file that an argument names is in a repository.
 func directoryInProject(dir, argument string) string {
 	isInRepository := func(dir string) bool {
-		_, err := os.Stat(filepath.Join(ownscript.ProjectOf(dir), ".git"))
+		_, err := os.Stat(filepath.Join(project.Of(dir), ".git"))
 		return err == nil
 	}
 

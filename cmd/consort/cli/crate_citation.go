@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"consort/cmd/consort/cli/citation"
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/rocrate"
 	"consort/shared/study"
@@ -53,7 +53,7 @@ func completeCitation(c *rocrate.Citation, dir string, notef func(string, ...any
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = delivery.WithoutLinks(absolute)
 	}
-	file := citation.Find(dir, ownscript.ProjectOf(dir))
+	file := citation.Find(dir, project.Of(dir))
 	if file == "" {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/script"
@@ -65,9 +65,9 @@ func (a *App) findFile(ctx context.Context, c *userapi.Client, name string) (*na
 	}
 
 	local := realPath(name)
-	project := ownscript.ProjectOf(filepath.Dir(local))
-	record := a.openHistory(filepath.Dir(local), project)
-	makers := record.Makers(project, local, history.ContentOf(info, sum))
+	top := project.Of(filepath.Dir(local))
+	record := a.openHistory(filepath.Dir(local), top)
+	makers := record.Makers(top, local, history.ContentOf(info, sum))
 	last, _ := record.At(local)
 	switch {
 	case len(makers) == 1:

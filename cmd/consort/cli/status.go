@@ -14,6 +14,7 @@ import (
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/status"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -91,7 +92,7 @@ func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []strin
 
 // projectWithRuns returns the top of the project. Without git, that is the nearest directory in which a script was run.
 func projectWithRuns(record *history.Record, here string) string {
-	top := ownscript.ProjectOf(here)
+	top := project.Of(here)
 	if _, err := os.Stat(filepath.Join(top, ".git")); err == nil {
 		return top
 	}

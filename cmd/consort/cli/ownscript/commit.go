@@ -13,8 +13,8 @@ import (
 
 // gitState returns the project's commit, or nil if there is none. uploaded has the paths to compare with the commit.
 func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
-	top := ProjectOf(s.Origin.Here)
-	if repositoryOf(top) != top {
+	top := project.Of(s.Origin.Here)
+	if project.RepositoryOf(top) != top {
 		return nil
 	}
 	commit, err := exec.CommandContext(ctx, "git", "-C", top, "rev-parse", "--verify", "--quiet", "HEAD").Output()
@@ -75,7 +75,7 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 	}
 
 	for dir, paths := range submodules {
-		if repositoryOf(dir) != dir { // it is not checked out, so the commit does not have these files
+		if project.RepositoryOf(dir) != dir { // it is not checked out, so the commit does not have these files
 			return true, nil
 		}
 		if differs, err := s.differsFromCommit(ctx, dir, paths); differs || err != nil {

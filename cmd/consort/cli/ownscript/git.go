@@ -11,14 +11,13 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
 )
 
 // askGit adds what git ignores in a folder. If git cannot say that, the user decides.
 func (s *Script) askGit(ctx context.Context, dir string) {
 	local := delivery.WithoutLinks(s.local(dir))
-	hasRepository := repositoryOf(local) != ""
+	hasRepository := project.RepositoryOf(local) != ""
 	if hasRepository && !s.exists(dir+"/.git") &&
 		exec.CommandContext(ctx, "git", "-C", filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
 		hasRepository = false
@@ -41,36 +40,6 @@ func (s *Script) askGit(ctx context.Context, dir string) {
 			s.ignored[path.Join(dir, p)] = true
 		}
 	}
-}
-
-// repositoryOf returns the top of the git repository that has a directory, or "".
-func repositoryOf(dir string) string {
-	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
-		return dir
-	}
-	if dir == filepath.Dir(dir) {
-		return ""
-	}
-	return repositoryOf(filepath.Dir(dir))
-}
-
-// projectLevels returns Origin.ProjectLevels. A repository that has the home directory is no project.
-func projectLevels(o *receive.Origin) int {
-	top := repositoryOf(o.Here)
-	home, err := os.UserHomeDir()
-	if top == "" || err != nil {
-		return 0
-	}
-	if below, err := filepath.Rel(top, delivery.WithoutLinks(home)); err == nil && filepath.IsLocal(below) {
-		return 0
-	}
-	return project.LevelsUp(o.Shown(top))
-}
-
-// ProjectOf returns the top of the project around a directory without links.
-func ProjectOf(dir string) string {
-	o := receive.Origin{Here: dir}
-	return o.Local(project.Up(projectLevels(&o)))
 }
 
 // SentByDefault returns a test for the names of the user's own files in dir: whether git lets a run from here upload them.

@@ -89,7 +89,7 @@ func (s *Script) whyPrivate(ctx context.Context, file string) string {
 // isIgnoredByGit does not depend on which directories are uploaded.
 func (s *Script) isIgnoredByGit(ctx context.Context, p string) bool {
 	dir := filepath.Dir(s.local(p))
-	if repositoryOf(dir) != "" {
+	if project.RepositoryOf(dir) != "" {
 		return exec.CommandContext(ctx, "git", "-C", dir, "-c", "core.fsmonitor=", "check-ignore", "--quiet", s.local(p)).Run() == nil
 	}
 	if !s.exists(".gitignore") {

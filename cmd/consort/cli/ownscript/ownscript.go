@@ -176,8 +176,8 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s.Origin.IsRepeatable = c.IsRepeatable
 	s.Origin.CommandID = filelist.Hash([]byte(here + "\n" + s.Line()))[:16]
 	s.Origin.Results = s.local(s.relative(c.Results))
-	s.Origin.ProjectLevels = projectLevels(&s.Origin)
-	s.Origin.Hashes = hashindex.Open(c.StateDir, ProjectOf(here))
+	s.Origin.ProjectLevels = project.LevelsUp(s.Origin.Shown(project.Of(here)))
+	s.Origin.Hashes = hashindex.Open(c.StateDir, project.Of(here))
 	defer s.Origin.Hashes.Save()
 
 	err = runSteps(ctx, s.checkProject, s.openProducts, s.checkImage, s.readSiteColumns,

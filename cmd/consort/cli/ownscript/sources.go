@@ -19,7 +19,7 @@ import (
 
 // Places returns the project, and the directories outside it from which files are uploaded.
 func (s *Script) Places() []string {
-	top := ProjectOf(s.Origin.Here)
+	top := project.Of(s.Origin.Here)
 	places := map[string]bool{top: true}
 	for p := range s.files {
 		if resolved := s.withoutLinks(p); !history.IsWithin(resolved, top) {
@@ -65,7 +65,7 @@ func (s *Script) resolve(local string) string {
 // Sources says where the uploaded files come from. Call it when the files are final, and Origin.Federation is set.
 func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.ScriptSources {
 	sources := userapi.ScriptSources{Rows: s.RowFiles()}
-	top := ProjectOf(s.Origin.Here)
+	top := project.Of(s.Origin.Here)
 	s.received = make(map[string]history.Input, len(s.files))
 	var own, doubtful []string
 	for p, e := range s.uploaded() {

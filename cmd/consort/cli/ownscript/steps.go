@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 )
@@ -44,7 +45,7 @@ func (s *Script) isVariation() bool { return s.Sweep != "" || s.Origin.Results !
 
 // isKeptBack reports whether an output would make a variation resume from a trial run, or would keep a repeated command
 // from finding its job.
-func (w *search) isKeptBack(made receive.Product) bool {
+func (w *search) isKeptBack(made history.ProducedFile) bool {
 	if w.isVariation() && made.Main != "" && made.Main == w.Origin.Main {
 		return true
 	}

@@ -33,41 +33,14 @@ type Products struct {
 
 // productRecord is the content of the file.
 type productRecord struct {
-	Project string             `json:"project"`
-	Files   map[string]Product `json:"files"` // by their absolute paths, without symbolic links
-
-	Outdated  map[string]Outdated  `json:"outdated,omitempty"`  // by absolute path
-	FirstRuns map[string]time.Time `json:"firstRuns,omitempty"` // of repeatable commands, by Origin.CommandID
-
-	Routine map[string]delivery.Backup `json:"routine,omitempty"` // the latest routine backup, by the path of its unit
-}
-
-// Product is a file that a job has delivered.
-type Product struct {
-	SHA256     string `json:"sha256"`
-	Size       int64  `json:"size"`
-	Federation string `json:"federation"`
-	Job        string `json:"job"`
-
-	Command string    `json:"command"`        // Origin.CommandID of that job
-	Main    string    `json:"main,omitempty"` // Origin.Main of that job
-	Since   time.Time `json:"since"`          // when a job has first produced this path
-
-	// IsWritten is false if the content may be the user's own: it was here already, or a job has only passed it on.
-	IsWritten bool `json:"isWritten,omitempty"`
-}
-
-// Outdated is code of which a job has written another version, which was withheld.
-type Outdated struct {
-	SHA256 string `json:"sha256"` // of the version here
-	Job    string `json:"job"`
-	Path   string `json:"path"` // as that job has written it
+	Project string `json:"project"`
+	history.Produced
 }
 
 func newRecord(top string) productRecord {
 	return productRecord{
-		Project: top, Files: map[string]Product{}, Outdated: map[string]Outdated{}, FirstRuns: map[string]time.Time{},
-		Routine: map[string]delivery.Backup{},
+		top, history.Produced{Files: map[string]history.ProducedFile{}, Outdated: map[string]history.Outdated{}, FirstRuns: map[string]time.Time{},
+			Routine: map[string]delivery.Backup{}},
 	}
 }
 
@@ -135,7 +108,7 @@ func (o *Origin) noteProducts(d *delivery.Delivery, report Report, hasCompleted 
 
 	for _, w := range report.Withheld {
 		if w.Why == WhyCode && w.localSHA256 != "" {
-			r.added.Outdated[w.Local] = Outdated{w.localSHA256, w.job, w.Path}
+			r.added.Outdated[w.Local] = history.Outdated{SHA256: w.localSHA256, Job: w.job, Path: w.Path}
 		}
 	}
 
@@ -147,7 +120,7 @@ func (o *Origin) noteProducts(d *delivery.Delivery, report Report, hasCompleted 
 		resolved := delivery.WithoutLinks(local)
 		known := r.Files[resolved]
 		isNew := outcome == delivery.Written && f.Change != siteapi.PassedOn && f.SHA256 != o.Sent[o.Shown(local)]
-		r.added.Files[resolved] = Product{
+		r.added.Files[resolved] = history.ProducedFile{
 			SHA256: f.SHA256, Size: f.Size, Federation: o.Federation, Job: f.Source.(Source).Job,
 			Command: o.CommandID, Main: o.Main, Since: cmp.Or(known.Since, time.Now()),
 			IsWritten: isNew || known.IsWritten && known.SHA256 == f.SHA256,
@@ -168,8 +141,8 @@ func (o *Origin) SaveProducts(ctx context.Context) error {
 	}
 	record := newRecord(r.Project)
 	_ = record.read(r.file) // OpenProducts has reported a damaged record
-	maps.DeleteFunc(record.Files, func(local string, _ Product) bool { return delivery.IsGone(local) })
-	maps.DeleteFunc(record.Outdated, func(local string, _ Outdated) bool { return delivery.IsGone(local) })
+	maps.DeleteFunc(record.Files, func(local string, _ history.ProducedFile) bool { return delivery.IsGone(local) })
+	maps.DeleteFunc(record.Outdated, func(local string, _ history.Outdated) bool { return delivery.IsGone(local) })
 	maps.DeleteFunc(record.Routine, func(_ string, b delivery.Backup) bool { return delivery.IsGone(b.Path) })
 	earlier := maps.Clone(record.Routine)
 	record.add(r.added)

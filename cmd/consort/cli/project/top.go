@@ -1,0 +1,33 @@
+package project
+
+import (
+	"os"
+	"path/filepath"
+
+	"consort/shared/delivery"
+)
+
+// RepositoryOf returns the top of the git repository that has a directory, or "".
+func RepositoryOf(dir string) string {
+	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
+		return dir
+	}
+	if dir == filepath.Dir(dir) {
+		return ""
+	}
+	return RepositoryOf(filepath.Dir(dir))
+}
+
+// Of returns the top of the project around an absolute directory without links. A repository that has the home directory
+// is no project.
+func Of(dir string) string {
+	top := RepositoryOf(dir)
+	home, err := os.UserHomeDir()
+	if top == "" || err != nil {
+		return dir
+	}
+	if below, err := filepath.Rel(top, delivery.WithoutLinks(home)); err == nil && filepath.IsLocal(below) {
+		return dir
+	}
+	return top
+}
