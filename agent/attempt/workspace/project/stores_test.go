@@ -1,6 +1,7 @@
 package project
 
 import (
+	"cmp"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -20,7 +21,7 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 	)
 	given := []string{"z/.zarray", "m", "z/0", "old", "z/1", "old"}
 	type task struct {
-		array, command string // a job without an array is no task
+		array, command string // ARRAY, or ARRAY/ROW for a repeated task; a job without an array is no task
 		files          []string
 	}
 	for name, c := range map[string]struct {
@@ -59,6 +60,22 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 			tasks: []task{{"s1", "echo a >z/0", given[:2]}, {"s1", "echo n >z/.zarray; echo b >z/1", given[:2]}},
 			want:  ".zarray:n 1:b", backup: "j1/z/.zarray:m j1/z/0:a", note: whole,
 		},
+		"a repeated task writes another chunk": {
+			tasks: []task{{"s1/r", create + "echo a >z/0", nil}, {"s1", create + "echo b >z/1", nil}, {"s1/r", create + "echo c >z/2", nil}},
+			want:  ".zarray:m 1:b 2:c", backup: "j2/z/0:a",
+		},
+		"a repeated task removes its chunk": {
+			tasks: []task{{"s1/r", "echo a >z/0", given}, {"s1/r", "rm z/0", given}},
+			want:  ".zarray:m 1:old", backup: "j1/z/0:a",
+		},
+		"a repeated task leaves its chunks alone": {
+			tasks: []task{{"s1/r", "echo a >z/0; rm z/1", given}, {"s1/r", "echo c >z/2", given}},
+			want:  ".zarray:m 0:old 1:old 2:c", backup: "j1/z/0:a",
+		},
+		"a repeated task writes its chunk again": {
+			tasks: []task{{"s1/r", "echo a >z/0", given}, {"s1/r", "echo b >z/0", given}},
+			want:  ".zarray:m 0:b 1:old", backup: "j1/z/0:a",
+		},
 		"table": {
 			tasks: []task{{"s1", table + "echo a >z/0", nil}, {"s1", table, nil}},
 			want:  "table.dat:t table.info:t", backup: "j1/z/0:a j1/z/table.dat:t j1/z/table.info:t", note: whole,
@@ -81,9 +98,11 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 			for i, task := range c.tasks {
 				j := jobtest.New(t)
 				j.Lease.Job = fmt.Sprint("j", i)
-				j.Lease.Sweep = task.array
+				array, row, _ := strings.Cut(task.array, "/")
+				j.Lease.Sweep = array
 				text := fmt.Sprintf("script.site = { name = 'tycho.ada', results = %q }\n", dir)
-				if task.array != "" {
+				if array != "" {
+					j.Lease.Row = cmp.Or(row, j.Lease.Job)
 					text += "run.environment.SLURM_ARRAY_JOB_ID = '7'"
 				}
 				b := workspacetest.Script(t, j, task.command, text, withNewlines(task.files)...)
