@@ -138,12 +138,13 @@ func IsGone(path string) bool {
 }
 
 // copyAccess gives a path the group and the mode of another one. If the user is not in that group, the path's own group
-// gets no more rights than everybody. Errors are ignored, because not all file systems have modes.
+// and all others get only the rights that both had. Errors are ignored, because not all file systems have modes.
 func copyAccess(from fs.FileInfo, to string) {
 	mode := from.Mode()&(fs.ModePerm|fs.ModeSetgid) | 0o200
 	group := reflect.Indirect(reflect.ValueOf(from.Sys())).FieldByName("Gid") // Windows has none
 	if group.IsValid() && os.Chown(to, -1, int(group.Uint())) != nil {
-		mode = mode&^0o070 | mode&(mode&0o007<<3)
+		both := mode & (mode >> 3) & 0o007
+		mode = mode&^0o077 | both<<3 | both
 	}
 	_ = os.Chmod(to, mode)
 }

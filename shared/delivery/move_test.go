@@ -21,7 +21,7 @@ func (f foreignFile) Mode() fs.FileMode { return f.mode }
 func (foreignFile) Sys() any { return &syscall.Stat_t{Gid: 54321} }
 
 func TestOwnGroupGetsNoRightsOfAnother(t *testing.T) {
-	for mode, want := range map[fs.FileMode]fs.FileMode{0o660: 0o600, 0o664: 0o644, 0o604: 0o604} {
+	for mode, want := range map[fs.FileMode]fs.FileMode{0o660: 0o600, 0o664: 0o644, 0o604: 0o600} {
 		copied := filepath.Join(t.TempDir(), "copy")
 		if err := os.WriteFile(copied, nil, 0o600); err != nil {
 			t.Fatal(err)
