@@ -73,3 +73,15 @@ func TestOnlyRoutineBackupsGo(t *testing.T) {
 		})
 	}
 }
+
+func TestDatasetIsWithheldAsAWhole(t *testing.T) {
+	p := newProject(t, "mkdir -p out/z ../big; printf old >out/z/.zarray; ln -s ../../../big out/z/c")
+	job := &userapi.Job{Attempts: []userapi.Attempt{{CollectsAll: true}}}
+	job.ID = "j1"
+	origin := p.submit(ownscript.Command{Results: "out"})
+	report, err := deliverStored(p.Context(), origin, job, map[string]string{"z/.zarray": "new", "z/c/0": "1"})
+	if err != nil || len(report.Withheld) != 1 || report.Withheld[0].Path != "z" {
+		t.Errorf("withheld: %v (%v), want the store z", report.Withheld, err)
+	}
+	p.shell("grep -q old out/z/.zarray; [ -L out/z/c ]")
+}
