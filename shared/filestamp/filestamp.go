@@ -2,7 +2,10 @@
 // be hashed again. DESIGN.md has the rules and their reasons.
 package filestamp
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // Stamp is the metadata that changes with the content of a file. Times are in nanoseconds. A program can restore Size
 // and Modified, but not Changed.
@@ -29,3 +32,13 @@ const (
 	Local                  // each write changes the stamp, by the clock of this machine
 	NFS                    // a write changes the stamp when it reaches the server, by the clock of the server
 )
+
+// Identity returns the inode and the birth time of a directory. A rename keeps them, and no copy can have them. It returns
+// "" if there is no birth time, because file systems use an inode again.
+func Identity(path string) string {
+	inode, born := birthOf(path)
+	if born <= 0 {
+		return ""
+	}
+	return strconv.FormatUint(inode, 36) + "." + strconv.FormatInt(born, 36)
+}

@@ -182,7 +182,7 @@ func (a *App) addLineage(
 // identifier. A file on disk can have several, as jobs may also have received it as an upload.
 func (a *App) findNodes(ctx context.Context, c *userapi.Client, text string) ([]string, error) {
 	if namesSweep(text) {
-		id, err := findSweep(ctx, c, text)
+		id, err := a.findSweep(ctx, c, text)
 		return []string{definition.SweepScheme + id}, err
 	}
 	if info, err := os.Stat(text); err == nil && !ids.ValidJob(text) {

@@ -13,7 +13,10 @@ import (
 )
 
 // findSweep returns the id of the sweep in sweep:NAME, or in sweep:NAME/RESULT.
-func findSweep(ctx context.Context, c *userapi.Client, text string) (string, error) {
+func (a *App) findSweep(ctx context.Context, c *userapi.Client, text string) (string, error) {
+	if err := a.checkSweepNames(ctx, c, text); err != nil {
+		return "", err
+	}
 	name, _, _ := strings.Cut(strings.TrimPrefix(text, definition.SweepScheme), "/")
 	s, err := c.Sweep(ctx, name)
 	if err != nil {
@@ -24,7 +27,7 @@ func findSweep(ctx context.Context, c *userapi.Client, text string) (string, err
 
 // showSweep is "prov show" for a sweep.
 func (a *App) showSweep(ctx context.Context, c *userapi.Client, text, format string, ascii bool) error {
-	id, err := findSweep(ctx, c, text)
+	id, err := a.findSweep(ctx, c, text)
 	if err != nil {
 		return err
 	}
@@ -56,7 +59,7 @@ func (a *App) showSweep(ctx context.Context, c *userapi.Client, text, format str
 
 // verifySweep is "prov verify" for the jobs of all rows. A row that passes has one line.
 func (a *App) verifySweep(ctx context.Context, c *userapi.Client, text string) error {
-	id, err := findSweep(ctx, c, text)
+	id, err := a.findSweep(ctx, c, text)
 	if err != nil {
 		return err
 	}

@@ -73,8 +73,11 @@ func (d *downloads) save() {
 			}
 		}
 		isValid := ids.ValidJob(step.ID) || ids.ValidSweep(step.ID) // status prints the id in commands
-		if isValid && len(step.Outputs) > 0 {
-			d.app.saveStep(d.record, step)
+		if !isValid || len(step.Outputs) == 0 {
+			continue
+		}
+		if err := d.record.Save(step); err != nil {
+			d.app.insist("Warning: cannot record which files come from %s: %v", step.ID, err)
 		}
 	}
 	d.record.Prune(d.dir)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -308,6 +309,9 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := r.checkSweepNames(ctx, r.c, slices.Concat(asked.Words, r.flags.each)...); err != nil {
+		return err
+	}
 	asked.Dir, err = os.Getwd()
 	if err != nil {
 		return err
@@ -318,6 +322,8 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	if r.script, err = ownscript.Read(ctx, *asked); err != nil {
 		return err
 	}
+	r.record = r.script.Origin.Record
+	r.followRenames(r.record)
 	if err := r.applySlurmOptions(ctx); err != nil {
 		return err
 	}

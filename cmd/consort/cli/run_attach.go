@@ -1,27 +1,89 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 
-	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/userapi"
 )
 
-// rememberSweep saves what --attach needs. The files of an earlier array with that name stay known.
-func (r *scriptRun) rememberSweep(id string, origin *receive.Origin) {
-	if earlier := r.readOrigin(id); earlier != nil && origin.Tasks == nil && earlier.Results == origin.Results {
-		origin.Tasks = earlier.Tasks
+func (r *scriptRun) attachTo(ctx context.Context) error {
+	job, err := r.findJob(ctx, r.c, r.attach)
+	if err != nil {
+		s, sweepErr := r.c.Sweep(ctx, r.attach)
+		if sweepErr != nil {
+			return err
+		}
+		return r.attachToSweep(ctx, s)
 	}
-	if err := r.saveOrigin(id, origin); err != nil {
-		r.notify("Warning: --attach will not work for this sweep: %v", err)
+
+	origin := r.originOf(job.ID)
+	if origin == nil {
+		return &advice{fmt.Errorf("cannot attach to job %s: it was not started by consort run on this machine, "+
+			"belongs to a sweep, or was already downloaded", job.ID),
+			"If you have moved its project, run the command there. Otherwise, get its files with: consort job results " +
+				"get " + job.ID + " -d DIRECTORY"}
 	}
+	if err := r.redirect(origin); err != nil {
+		return err
+	}
+	r.resumeStep(job, origin)
+	r.tie.set(tied{Job: job.ID})
+	if r.python != nil {
+		r.python.answer.Job = job.ID
+	}
+	return r.finishJob(ctx, job, origin)
+}
+
+// redirect applies the options of an --attach to a saved origin.
+func (r *scriptRun) redirect(origin *receive.Origin) (err error) {
+	r.account.AsWritten = origin.AsWritten
+	if origin.InPlace != "" {
+		r.notify("The job's files stay in %s.", origin.InPlace)
+		return nil
+	}
+
+	origin.OnlyAsked = origin.IsDelivered && r.asked.Fetch != nil && r.asked.Results == ""
+	origin.Fetch = append(origin.Fetch, r.asked.Fetch...)
+	if r.asked.Results != "" {
+		origin.Results, err = filepath.Abs(r.asked.Results)
+	} else if _, err = os.Stat(origin.Here); err != nil {
+		err = &advice{err, "If you have moved the project, run the command there. Otherwise, choose a directory for the job's " +
+			"files with -d."}
+	}
+	if err != nil {
+		return err
+	}
+
+	if r.python == nil {
+		r.notify("The job's files will be saved in %s.", cmp.Or(origin.AtSite, origin.Results))
+	}
+	return nil
+}
+
+// originOf returns the origin of a job or a sweep that this machine has submitted, or nil.
+func (r *scriptRun) originOf(id string) *receive.Origin {
+	here := realPath(".")
+	r.record = r.openHistory(here)
+	step := r.record.Submitted(id, project.Of(here))
+	if step == nil {
+		return nil
+	}
+	origin, err := receive.Resume(r.record, step)
+	if err != nil {
+		r.notify("Warning: %v", err)
+	}
+	return origin
 }
 
 // attachToSweep waits for a sweep or an array, and fetches the files of its rows.
 func (r *scriptRun) attachToSweep(ctx context.Context, s *userapi.Sweep) error {
-	origin := r.readOrigin(s.ID)
+	origin := r.originOf(s.ID)
 	if origin == nil {
 		return &advice{fmt.Errorf("cannot attach to the sweep %s: this machine has no record of submitting it", s.Name),
 			"Repeat the command that created the sweep, or download its files with: consort sweep results get " +
@@ -35,7 +97,14 @@ func (r *scriptRun) attachToSweep(ctx context.Context, s *userapi.Sweep) error {
 	}
 
 	r.asked.Sweep = s.Name
-	r.resumeSweepStep(s.ID, origin)
+	step := origin.Step
+	if step.IsDelivered && !origin.IsArray {
+		r.earlierRows = new(*step)
+	}
+	step.HasFailed = false
+	step.Rows = map[string]bool{}
+	step.OtherRows = map[string]bool{}
+
 	r.tie.set(tied{Sweep: s.ID})
 	if r.python != nil {
 		r.python.answer.Sweep = s.ID
@@ -44,27 +113,4 @@ func (r *scriptRun) attachToSweep(ctx context.Context, s *userapi.Sweep) error {
 		s.DefinitionVersion = origin.Rows.Version // finishRows refuses the files of another script
 	}
 	return r.finishRows(ctx, &userapi.SweepChange{Sweep: s}, origin)
-}
-
-// resumeSweepStep finds the step of an attached sweep, and the rows that were delivered earlier.
-func (r *scriptRun) resumeSweepStep(id string, origin *receive.Origin) {
-	r.record = r.openHistory(origin.Here, origin.Here)
-	for _, step := range r.record.Steps() {
-		if step.ID != id || step.Kind != history.Run {
-			continue
-		}
-		origin.Step = step
-		if step.IsDelivered && !origin.IsArray {
-			r.earlierRows = new(*step)
-		}
-	}
-
-	step := origin.Step
-	if step == nil {
-		return
-	}
-	step.Inputs = r.record.LoadInputs(step)
-	step.HasFailed = false
-	step.Rows = map[string]bool{}
-	step.OtherRows = map[string]bool{}
 }

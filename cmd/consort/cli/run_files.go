@@ -46,13 +46,9 @@ func (f *scriptFiles) say(topic fileTopic, local string) {
 
 // finish records and reports the delivered files, also after Ctrl-C.
 func (f *scriptFiles) finish(ctx context.Context) {
-	if err := f.origin.SaveProducts(context.WithoutCancel(ctx)); err != nil {
-		f.insist("Warning: later jobs will not get the outputs that git ignores, because the list of this job's "+
-			"outputs could not be saved: %v", err)
-	}
-	if step := f.origin.Step; step != nil {
-		f.saveStep(f.record, step)
-		f.record.Prune(step.Dir)
+	if err := f.origin.Save(context.WithoutCancel(ctx)); err != nil {
+		f.insist("Warning: cannot record which files come from %s, so later jobs will not get the outputs that git "+
+			"ignores: %v", f.origin.Step.ID, err)
 	}
 
 	byText := func(a, b fileTopic) int { return strings.Compare(a.text, b.text) }

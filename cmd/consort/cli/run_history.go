@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/config"
 	"consort/shared/definition"
@@ -29,19 +28,13 @@ func (a *App) stateDir() string {
 	return filepath.Dir(a.loginsFile())
 }
 
-// openHistory is ownscript.OpenHistory with a warning in place of the error.
+// openHistory is history.Open with a warning in place of the error.
 func (a *App) openHistory(dir string, paths ...string) *history.Record {
-	record, err := ownscript.OpenHistory(a.stateDir(), dir, paths...)
+	record, err := history.Open(a.stateDir(), dir, paths...)
 	if err != nil {
 		a.notify("Warning: %v", err)
 	}
 	return record
-}
-
-func (a *App) saveStep(record *history.Record, step *history.Step) {
-	if err := record.Save(step); err != nil {
-		a.printMessage(safeLine("Warning: cannot record which files come from " + step.ID + ": " + err.Error()))
-	}
 }
 
 // unrecordedOptions are secret, or apply to one invocation only.
@@ -68,13 +61,12 @@ func (r *scriptRun) typedOptions() (options []history.Option) {
 // prepareStep describes the command before it is submitted.
 func (r *scriptRun) prepareStep(ctx context.Context) {
 	origin := &r.script.Origin
-	step := &history.Step{
-		Kind: history.Run, Federation: r.federation, Sweep: r.asked.Sweep,
-		Dir: origin.Here, Options: r.options, Words: r.asked.Words, First: origin.Started, Started: origin.Started,
-		References: r.references(), Rows: map[string]bool{}, Outputs: map[string]history.Output{},
-		OtherRows: map[string]bool{},
-		Inputs:    r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@"))),
-	}
+	step := origin.Step
+	step.Options = r.options
+	step.Words = r.asked.Words
+	step.Sweep = r.asked.Sweep
+	step.References = r.references()
+	step.Inputs = r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@")))
 	if _, isFile := step.Inputs.Files[origin.Main]; isFile {
 		step.Main = origin.Main
 	}
@@ -97,9 +89,8 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 		}
 	}
 	if previous != nil {
-		step.KeepNew(r.record.LoadInputs(previous))
+		r.record.KeepNew(step, previous)
 	}
-	origin.Step = step
 }
 
 var namesResults = lazyregexp.New(`^(?:[\w.-]+=@?|-[A-Za-z]|@)?(?:(?:consort|each):(j[0-9a-z]+)/|(sweep:[^/]+))`)
@@ -127,36 +118,41 @@ func (r *scriptRun) references() map[string]string {
 // recordJob saves the step of a submitted job. --key can find a job that has its step already.
 func (r *scriptRun) recordJob(id string) {
 	origin := &r.script.Origin
-	if origin.InPlace != "" {
-		return
-	}
-	if known := r.record.Step(id); known != nil || !ids.ValidJob(id) { // status prints the id in commands
+	step := origin.Step
+	step.Name = id
+	switch known := r.record.Step(id); {
+	case known != nil:
 		origin.Step = known
-		return
+	case origin.HasOtherFiles:
+		step.Inputs = &history.Inputs{Unobserved: "--key matched an earlier job, which received other files"}
+	default:
+		_, step.Version, _ = strings.Cut(r.job.Definition, "@")
 	}
-
-	origin.Step.Name = id
-	origin.Step.ID = id
-	if origin.HasOtherFiles {
-		origin.Step.Inputs = &history.Inputs{Unobserved: "--key matched an earlier job, which received other files"}
-	} else {
-		_, origin.Step.Version, _ = strings.Cut(r.job.Definition, "@")
-	}
-	r.saveStep(r.record, origin.Step)
+	r.saveSubmission(id, ids.ValidJob(id))
 }
 
-// resumeStep finds the step of an attached job, and adds the options that decide which files go where.
-func (r *scriptRun) resumeStep(job *userapi.Job, origin *receive.Origin) {
-	r.record = r.openHistory(origin.Here, origin.Here)
-	step := r.record.Step(job.ID)
-	if step == nil {
-		step = &history.Step{
-			Name: job.ID, Kind: history.Older, Federation: origin.Federation, ID: job.ID, Title: job.Command,
-			Dir: origin.Here, First: origin.Started, Started: origin.Started, Outputs: map[string]history.Output{},
-		}
+// saveSubmission saves the step with all that --attach needs. status prints ids in commands, so it shows only valid ones.
+func (r *scriptRun) saveSubmission(id string, isValid bool) {
+	origin := &r.script.Origin
+	step := origin.Step
+	step.ID = id
+	step.Federation = r.federation
+	if origin.InPlace != "" || !isValid {
+		step.Kind = history.Request
+		step.Name = id
 	}
-	origin.Step = step
+	origin.Keep()
+	if err := r.record.Save(step); err != nil {
+		r.insist("Warning: cannot record which files come from %s, so --attach will not work for it: %v", id, err)
+	}
+}
 
+// resumeStep adds the options of an --attach that decide which files go where.
+func (r *scriptRun) resumeStep(job *userapi.Job, origin *receive.Origin) {
+	step := origin.Step
+	if step.Kind == history.Older {
+		step.Title = job.Command
+	}
 	for _, o := range r.options {
 		if o.Name == "fetch" && !slices.Contains(step.Options, o) {
 			step.Options = append(step.Options, o)
@@ -170,12 +166,15 @@ func (r *scriptRun) resumeStep(job *userapi.Job, origin *receive.Origin) {
 
 // recordSweep saves the step of a submitted sweep. It replaces an earlier step that was never delivered.
 func (r *scriptRun) recordSweep(change *userapi.SweepChange) {
-	step := r.script.Origin.Step
-	if step == nil {
-		return
-	}
-	step.Name = ids.NewKey()
+	origin := &r.script.Origin
+	step := origin.Step
 	step.ID = change.Sweep.ID
+	step.HasReplaced = change.Replaced > 0
+	if last := r.record.Submitted(step.ID, step.Project); last != nil && origin.IsArray {
+		if earlier, _ := receive.Resume(r.record, last); earlier != nil && earlier.Results == origin.Results {
+			origin.Tasks = earlier.Tasks
+		}
+	}
 	_, step.Version, _ = strings.Cut(r.job.Definition, "@") // the sweep keeps its version if no row runs again
 
 	for _, earlier := range r.record.Steps() {
@@ -191,7 +190,7 @@ func (r *scriptRun) recordSweep(change *userapi.SweepChange) {
 			r.record.Remove(earlier)
 		}
 	}
-	r.saveStep(r.record, step)
+	r.saveSubmission(step.ID, true)
 }
 
 // jobThatRan returns the job whose attempts have the reads of a job. A deleted job has no attempts.
@@ -209,7 +208,7 @@ func jobThatRan(ctx context.Context, c *userapi.Client, job *userapi.Job) (*user
 // noteJob completes the step of a single job whose files have arrived.
 func (f *scriptFiles) noteJob(ctx context.Context, job *userapi.Job) error {
 	step := f.origin.Step
-	if step == nil || step.IsDelivered || !uws.Phase(job.Phase).Final() {
+	if step.IsDelivered || !uws.Phase(job.Phase).Final() {
 		return nil
 	}
 	ran, err := jobThatRan(ctx, f.c, job)
@@ -242,9 +241,6 @@ func (f *scriptFiles) findOwnRows(ctx context.Context, change *userapi.SweepChan
 // noteRow adds what a row has read. job has no attempts if an earlier command has delivered the row into dir.
 func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *userapi.Job, dir string) (err error) {
 	step := f.origin.Step
-	if step == nil {
-		return nil
-	}
 	isComplete := row.Phase == string(uws.Completed)
 	isKnown := f.earlierRows != nil && f.earlierRows.Rows[row.Job]
 	isCurrent := row.DefinitionVersion == "" || row.DefinitionVersion == step.Version

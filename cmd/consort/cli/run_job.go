@@ -3,14 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,7 +20,6 @@ import (
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
-	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/errno"
 	"consort/shared/shellword"
@@ -55,9 +52,6 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	}
 	r.tie.set(tied{Job: made.ID})
 	r.recordJob(made.ID)
-	if err := r.saveOrigin(made.ID, &r.script.Origin); err != nil {
-		r.notify("Warning: --attach will not work for this job: %v", err)
-	}
 	if r.warnAboutJob(&made); r.flags.reuse {
 		r.reportReuse(ctx, r.c, &made, true)
 	}
@@ -112,96 +106,6 @@ func adviseAttaching(err error, id string) error {
 	return &advice{err, "Get its log and its files with: consort run --attach " + id}
 }
 
-func (r *scriptRun) originFile(job string) string {
-	return filepath.Join(filepath.Dir(r.loginsFile()), "runs", allowedName(job)+".json")
-}
-
-// saveOrigin also removes the notes of jobs that have long been forgotten.
-func (r *scriptRun) saveOrigin(job string, origin *receive.Origin) error {
-	const life = 400 * 24 * time.Hour
-	dir := filepath.Dir(r.originFile(job))
-	notes, _ := os.ReadDir(dir) // ids sort by time
-	for _, note := range notes {
-		if info, err := note.Info(); err != nil || time.Since(info.ModTime()) < life || os.Remove(filepath.Join(dir, note.Name())) != nil {
-			break
-		}
-	}
-	text, err := json.Marshal(origin)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return atomicfile.Write(r.originFile(job), text, 0o600)
-}
-
-// readOrigin returns what saveOrigin has saved for a job or a sweep, or nil.
-func (r *scriptRun) readOrigin(id string) *receive.Origin {
-	origin := new(receive.Origin)
-	if text, err := os.ReadFile(r.originFile(id)); err != nil || json.Unmarshal(text, origin) != nil {
-		return nil
-	}
-	return origin
-}
-
-func (r *scriptRun) attachTo(ctx context.Context) error {
-	job, err := r.findJob(ctx, r.c, r.attach)
-	if err != nil {
-		s, sweepErr := r.c.Sweep(ctx, r.attach)
-		if sweepErr != nil {
-			return err
-		}
-		return r.attachToSweep(ctx, s)
-	}
-
-	origin := r.readOrigin(job.ID)
-	if origin == nil {
-		return &advice{fmt.Errorf("cannot attach to job %s: it was not started by consort run on this machine, "+
-			"belongs to a sweep, or was already downloaded", job.ID),
-			"Get its files with: consort job results get " + job.ID + " -d DIRECTORY"}
-	}
-	if err := r.redirect(origin); err != nil {
-		return err
-	}
-	if origin.InPlace == "" {
-		r.resumeStep(job, origin)
-	}
-	r.tie.set(tied{Job: job.ID})
-	if r.python != nil {
-		r.python.answer.Job = job.ID
-	}
-	return r.finishJob(ctx, job, origin)
-}
-
-// redirect applies the options of an --attach to a saved origin.
-func (r *scriptRun) redirect(origin *receive.Origin) (err error) {
-	r.account.AsWritten = origin.AsWritten
-	if origin.InPlace != "" {
-		r.notify("The job's files stay in %s.", origin.InPlace)
-		return nil
-	}
-
-	origin.OnlyAsked = origin.IsDelivered && r.asked.Fetch != nil && r.asked.Results == ""
-	origin.Fetch = append(origin.Fetch, r.asked.Fetch...)
-	if r.asked.Results != "" {
-		origin.Results, err = filepath.Abs(r.asked.Results)
-	} else if _, err = os.Stat(origin.Here); err != nil {
-		err = &advice{err, "Choose a directory for the job's files with -d."}
-	}
-	if err != nil {
-		return err
-	}
-
-	if err := origin.OpenProducts(filepath.Dir(r.loginsFile())); err != nil {
-		r.notify("Warning: %v", err)
-	}
-	if r.python == nil {
-		r.notify("The job's files will be saved in %s.", cmp.Or(origin.AtSite, origin.Results))
-	}
-	return nil
-}
-
 // finishJob follows a job, fetches its files, and returns its status.
 func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *receive.Origin) error {
 	id := job.ID
@@ -232,6 +136,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	if err == nil {
 		err = back.noteJob(ctx, job)
 	}
+	if err == nil {
+		r.settleRequest(job, origin, len(back.withheld) > 0)
+	}
 	back.finish(ctx)
 	if err != nil {
 		return adviseAttaching(err, id)
@@ -243,11 +150,8 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 		r.markDelivered(id)
 	}
 
-	switch {
-	case len(back.withheld) > 0:
-		r.adviseFetching(job, origin, back.withheld)
-	case uws.Phase(job.Phase).Final() && r.attach == "":
-		_ = os.Remove(r.originFile(id)) // or saveOrigin does it later
+	if len(back.withheld) > 0 {
+		r.adviseFetching(job, back.withheld)
 	}
 	if r.output == jsonFormat {
 		if err := r.printJSON(job); err != nil {
@@ -266,14 +170,22 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	return endOfScript(job)
 }
 
+// settleRequest decides what a later --attach will do for a job whose files have arrived.
+func (r *scriptRun) settleRequest(job *userapi.Job, origin *receive.Origin, hasWithheld bool) {
+	switch {
+	case hasWithheld && (r.attach == "" || r.asked.Results == ""):
+		origin.IsDelivered = true // otherwise --fetch also delivers the other files again
+		origin.Keep()
+	case uws.Phase(job.Phase).Final() && r.attach == "":
+		origin.Step.Request = nil
+	}
+}
+
 // adviseFetching prints the command that delivers the withheld files of a job.
-func (r *scriptRun) adviseFetching(job *userapi.Job, origin *receive.Origin, withheld []receive.Withheld) {
+func (r *scriptRun) adviseFetching(job *userapi.Job, withheld []receive.Withheld) {
 	line := "consort run --attach " + job.ID + " " + receive.FetchOptions(withheld)
 	if r.attach != "" && r.asked.Results != "" {
 		line += " -d " + shellword.Quote(r.asked.Results)
-	} else {
-		origin.IsDelivered = true
-		_ = r.saveOrigin(job.ID, origin) // otherwise that command also delivers the other files again
 	}
 
 	until := "the job is deleted"

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/flagvalue"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -212,5 +213,24 @@ func (r *scriptRun) markDelivered(id string) {
 	if err != nil && r.python != nil && !errors.Is(err, fs.ErrNotExist) {
 		r.insist("Warning: the next consort.connect() will download these files again, because their download "+
 			"could not be recorded: %v", err)
+	}
+}
+
+// followRenames corrects the notes of the jobs whose project has another name now.
+func (a *App) followRenames(record *history.Record) {
+	notes := a.undelivered()
+	if entries, _ := os.ReadDir(notes.dir); len(entries) == 0 {
+		return
+	}
+	for _, step := range record.Steps() {
+		var note map[string]string
+		if step.IsDelivered || json.Unmarshal([]byte(notes.read(step.ID)), &note) != nil {
+			continue
+		}
+		if directory := note["directory"]; directory != step.Dir && directory != "" {
+			note["directory"] = step.Dir
+			text, _ := json.Marshal(note) // it has only texts
+			notes.write(step.ID, string(text))
+		}
 	}
 }

@@ -52,11 +52,11 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 	if err == nil {
 		ends, err = back.fetchRows(ctx)
 	}
-	if err == nil && origin.Step != nil {
+	if err == nil {
 		back.noteSweep()
 	}
 	if origin.IsArray && (r.attach == "" || r.asked.Results == "") {
-		r.rememberSweep(change.Sweep.ID, origin)
+		origin.Keep()
 	}
 	back.finish(ctx)
 	if len(back.withheld) > 0 {

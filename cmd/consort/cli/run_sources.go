@@ -13,7 +13,9 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 	if r.account.InPlace != nil { // the project of this machine has no part in the job
 		return nil
 	}
-	r.record = r.openHistory(r.script.Origin.Here, r.script.Places()...)
+	if err := r.record.Include(r.script.Places()...); err != nil {
+		r.asked.Notef("Warning: %v", err)
+	}
 	sources := r.script.Sources(ctx, r.record)
 	r.prepareStep(ctx)
 

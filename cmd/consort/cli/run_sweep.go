@@ -103,6 +103,9 @@ func (r *scriptRun) readTable(ctx context.Context) error {
 // compareWithSweep makes the definition, and fails if it differs from that of the sweep without the user's consent.
 func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error) {
 	old, err := r.c.Sweep(ctx, r.asked.Sweep)
+	if err == nil {
+		r.warnOfOtherProject(old)
+	}
 	switch {
 	case userapi.IsNotFound(err):
 		if err := r.checkRestart(nil); err != nil {
@@ -257,7 +260,6 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if place := r.account.InPlace; place != nil {
 		r.sweepNumbers().write(r.numberSubject(), place.Number)
 	}
-	r.recordSweep(change)
 	if r.isNextRound { // the earlier version is the same script
 		change.Notes = slices.DeleteFunc(change.Notes, func(note string) bool { return note == userapi.EarlierRowsNote })
 	}
@@ -276,7 +278,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if !change.RowsFollow {
 		origin.Rows.Where = change.Where
 	}
-	r.rememberSweep(change.Sweep.ID, origin)
+	r.recordSweep(change)
 	if r.isSbatch {
 		return r.finishSbatchArray(ctx, change)
 	}

@@ -13,7 +13,6 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/status"
 	"consort/shared/study"
@@ -23,6 +22,7 @@ import (
 func (a *App) projectStatusCommand() *cobra.Command {
 	var check bool
 	var forget, ignore []string
+	var movedFrom string
 	cmd := command("status", "Show which outputs of your project are out of date",
 		`List the files that jobs have produced in this project, and the jobs that are running or not yet downloaded. An output
 is out of date if its job read a file that has changed since, or that is itself out of date.
@@ -36,6 +36,9 @@ are up to date but the server could not be asked whether a result was retracted 
   consort status --check -o json
   consort status --forget figs/trial.pdf`,
 		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
+			if err := a.takeOverRecords(movedFrom); err != nil {
+				return err
+			}
 			return a.showStatus(cmd.Context(), check, forget, ignore)
 		})
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
@@ -43,7 +46,22 @@ are up to date but the server could not be asked whether a result was retracted 
 		"suggesting its command; repeatable")
 	cmd.Flags().StringArrayVar(&ignore, "ignore", nil, "do not report this `path` any more as a new data file, or "+
 		"as the missing file of a sweep's row; repeatable")
+	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "take over the records of this `directory`, after you have moved "+
+		"the project from another disk")
 	return cmd
+}
+
+func (a *App) takeOverRecords(old string) error {
+	if old == "" {
+		return nil
+	}
+	here := realPath(".")
+	record, _ := history.Open(a.stateDir(), here) // showStatus reports damage
+	found, err := record.TakeOver(realPath(old), project.Of(here))
+	if !found {
+		return fmt.Errorf("--moved-from %s: this machine has no record of a project in %s", old, realPath(old))
+	}
+	return err
 }
 
 func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []string) error {
@@ -52,7 +70,8 @@ func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []strin
 		return err
 	}
 	here = realPath(here)
-	record, damage := ownscript.OpenHistory(a.stateDir(), here, "")
+	record, damage := history.Open(a.stateDir(), here, "")
+	a.followRenames(record)
 	top := projectWithRuns(record, here)
 	if err := forgetSteps(record, top, forget); err != nil {
 		return err
@@ -165,7 +184,8 @@ func (a *App) printStatus(r *status.Report) error {
 		return a.printJSON(r)
 	}
 	if len(r.Entries) == 0 {
-		a.notify("This machine has no record of outputs in %s.", r.Project)
+		a.notify("This machine has no record of outputs in %s. If you have moved the project from another disk, add "+
+			"--moved-from OLD.", r.Project)
 	} else if err := a.printStatusTable(r.Entries); err != nil {
 		return err
 	}

@@ -137,6 +137,9 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	if err := a.refusePath(ctx, c, name); err != nil {
 		return err
 	}
+	if err := a.checkSweepNames(ctx, c, f.inputs...); err != nil {
+		return err
+	}
 	closeFiles, err := a.addInputs(cmd, c, codeAtServer(cmd.Context(), c, s.Definition), f.inputs, &s)
 	defer closeFiles()
 	if err != nil {

@@ -153,6 +153,9 @@ func explainSweepError(err error, code string) error {
 func (a *App) sweepRequest(
 	cmd *cobra.Command, c *userapi.Client, code string, f *sweepFlags, files *sweepFiles,
 ) (*userapi.SubmitSweep, *definition.Definition, error) {
+	if err := a.checkSweepNames(cmd.Context(), c, slices.Concat(f.inputs, f.each)...); err != nil {
+		return nil, nil, err
+	}
 	s := userapi.Submission{Definition: code}
 	published, err := c.Definition(cmd.Context(), code)
 	if err != nil {

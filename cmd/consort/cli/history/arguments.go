@@ -41,8 +41,8 @@ func (s *Step) Named() map[string]bool {
 
 // KeepNew keeps the files new that have appeared since an earlier run, if this run cannot see them either: they are not
 // uploaded, or the arguments list the files to read.
-func (s *Step) KeepNew(earlier *Inputs) {
-	in := s.Inputs
+func (r *Record) KeepNew(s, previous *Step) {
+	in, earlier := s.Inputs, r.LoadInputs(previous)
 	in.Ignored = earlier.Ignored
 	named := s.Named()
 	isSearched := map[string]bool{}
@@ -52,11 +52,13 @@ func (s *Step) KeepNew(earlier *Inputs) {
 		}
 	}
 
-	for family, before := range earlier.Present {
-		if in.Present[family] == nil {
+	for family, list := range earlier.Present {
+		now := slices.Clone(r.Expand(in.Present[family]))
+		if now == nil {
 			continue
 		}
-		in.Present[family] = slices.DeleteFunc(in.Present[family], func(name string) bool {
+		before := r.Expand(list)
+		now = slices.DeleteFunc(now, func(name string) bool {
 			if _, wasPresent := slices.BinarySearch(before, name); wasPresent {
 				return false
 			}
@@ -67,5 +69,6 @@ func (s *Step) KeepNew(earlier *Inputs) {
 			}
 			return !isSearched[family]
 		})
+		in.Present[family] = List{Names: now}
 	}
 }

@@ -16,10 +16,10 @@ import (
 type Inputs struct {
 	Files map[string]Input `json:"files,omitempty"`
 	// Present has the names of the files that existed at the start, for each Family of the data in Files.
-	Present    map[string][]string `json:"present,omitempty"`
-	Series     []Series            `json:"series,omitempty"`
-	Index      script.Index        `json:"index,omitempty"`      // with local paths; only until the delivery
-	Unobserved string              `json:"unobserved,omitempty"` // why the reads are unknown
+	Present    map[string]List `json:"present,omitempty"`
+	Series     []Series        `json:"series,omitempty"`
+	Index      script.Index    `json:"-"`                    // with local paths; only until the delivery
+	Unobserved string          `json:"unobserved,omitempty"` // why the reads are unknown
 	// IsWhole means that Files and Present cover all that the step may have read, even if its reads are unknown.
 	IsWhole bool `json:"isWhole,omitempty"`
 	// HasVersions means that some rows of a sweep have run an earlier version of the script.
@@ -159,5 +159,5 @@ func (in *Inputs) Narrow() {
 			isRead[Family(path)] = true
 		}
 	}
-	maps.DeleteFunc(in.Present, func(family string, _ []string) bool { return !isRead[family] })
+	maps.DeleteFunc(in.Present, func(family string, _ List) bool { return !isRead[family] })
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"consort/shared/delivery"
 	"consort/shared/script"
@@ -71,21 +70,6 @@ func beginsWith(path string, start Content) bool {
 	hash := sha256.New()
 	_, err = io.CopyN(hash, f, start.Size)
 	return err == nil && hex.EncodeToString(hash.Sum(nil)) == start.SHA256
-}
-
-// spareOrigins takes the runs out of a set from which the current files descend.
-func (r *Record) spareOrigins(unwanted map[*Step]bool) {
-	queue := slices.DeleteFunc(r.Steps(), func(s *Step) bool { return len(r.Current(s)) == 0 })
-	seen := map[*Step]bool{}
-	for i := 0; i < len(queue) && len(unwanted) > 0; i++ {
-		for path, in := range r.LoadInputs(queue[i]).Files {
-			if origin := r.Origin(queue[i], path, in); origin != nil && !seen[origin] {
-				seen[origin] = true
-				delete(unwanted, origin)
-				queue = append(queue, origin)
-			}
-		}
-	}
 }
 
 func isLog(path string) bool { return filepath.Ext(path) == ".log" || filepath.Base(path) == "log" }

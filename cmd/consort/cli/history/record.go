@@ -9,8 +9,11 @@ import (
 
 // Record is a set of steps.
 type Record struct {
-	dir       string
-	abandoned []string // files that Prune removes
+	stateDir   string
+	opened     time.Time
+	entries    map[string]*entry // of all projects, by the names of their files
+	identities map[string]string // by path
+	seen       map[string]string // paths by identity
 
 	steps     map[string]*Step     // by name
 	byPath    map[string]Product   // the last delivery
@@ -28,11 +31,17 @@ type Product struct {
 
 // New returns a record that is not stored.
 func New() *Record {
-	return &Record{steps: map[string]*Step{}, byPath: map[string]Product{}, byContent: map[string][]Product{}}
+	return &Record{
+		opened: time.Now(), entries: map[string]*entry{}, identities: map[string]string{}, seen: map[string]string{},
+		steps: map[string]*Step{}, byPath: map[string]Product{}, byContent: map[string][]Product{},
+	}
 }
 
 // Add adds a step, or its further outputs, without saving it.
 func (r *Record) Add(s *Step) {
+	if s.Kind == Request || s.Kind == olderProducts {
+		return
+	}
 	r.steps[s.Name] = s
 	key := s.Key()
 	for path, out := range s.Outputs {
@@ -52,10 +61,10 @@ func compareDeliveries(a, b Product) int {
 func (r *Record) Step(name string) *Step { return r.steps[name] }
 
 // Steps returns all steps, the oldest first.
-func (r *Record) Steps() []*Step {
-	return slices.SortedFunc(maps.Values(r.steps), func(a, b *Step) int {
-		return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.Name, b.Name))
-	})
+func (r *Record) Steps() []*Step { return slices.SortedFunc(maps.Values(r.steps), compareSteps) }
+
+func compareSteps(a, b *Step) int {
+	return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.Name, b.Name))
 }
 
 // At returns the last delivery to a path without links. The file can have changed since.

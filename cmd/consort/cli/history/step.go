@@ -1,8 +1,8 @@
-// Package history is the client's record of the commands that have put files on this machine: what each has read, and
-// which job has written each file. Provenance and "consort status" use it.
+// Package history is the client's record of its submissions and downloads: what each has received and read, and which job
+// has written each file. Which files a job may replace, provenance and "consort status" are all derived from it.
 //
-// The record grants nothing. Which files are uploaded although git ignores them, and which a job may replace, is decided
-// by a separate record in package ownscript. Paths are absolute, and the names in the JSON must stay.
+// The record is outside the project, so that neither a job nor a clone can bring one. Paths are absolute, and the names
+// in the JSON must stay. DESIGN.md has the model.
 package history
 
 import (
@@ -24,7 +24,10 @@ type Kind string
 const (
 	Run      Kind = "run"
 	Download Kind = "download"
-	Older    Kind = "older" // an older client has recorded only the outputs
+	Older    Kind = "older"   // an older client has recorded only the outputs
+	Request  Kind = "request" // a job that runs in place, which has only its Request
+
+	olderProducts Kind = "produced" // see released.go
 )
 
 // Step is a job of "consort run", one version of its sweep, or a download of results.
@@ -36,6 +39,8 @@ type Step struct {
 	Sweep      string `json:"sweep,omitempty"`
 	Version    string `json:"version,omitempty"` // of the script; older clients record it only for sweeps
 	Title      string `json:"title,omitempty"`   // unless Kind is Run; it can come from a server
+
+	Place `json:"-"` // is in the head
 
 	Dir     string   `json:"dir"`
 	Options []Option `json:"options,omitempty"`
@@ -50,6 +55,7 @@ type Step struct {
 	Started     time.Time `json:"started"`
 	IsDelivered bool      `json:"isDelivered,omitempty"`
 	HasFailed   bool      `json:"hasFailed,omitempty"`
+	HasReplaced bool      `json:"hasReplaced,omitempty"` // some rows of the sweep
 	IsForgotten bool      `json:"isForgotten,omitempty"` // by "consort status"
 
 	// OtherRows has the directories of the rows that a sweep keeps from earlier commands, and whether each row has
@@ -59,6 +65,11 @@ type Step struct {
 	Rows    map[string]bool   `json:"rows,omitempty"`    // the delivered jobs of a sweep
 	Outputs map[string]Output `json:"outputs,omitempty"` // by paths without symbolic links
 	Inputs  *Inputs           `json:"-"`                 // see Record.LoadInputs
+	Request *Submission       `json:"-"`                 // likewise; nil if the job cannot be attached any more
+	// Produced has what the step adds to Record.Produced. Its files are the Outputs with a Grant.
+	Produced Produced `json:"produced,omitzero"`
+
+	file, original string // see head
 }
 
 // Option is an option of "consort run".
@@ -87,6 +98,7 @@ type Output struct {
 	Result    string `json:"result,omitempty"` // ID or ID/PATH
 	Delivered int64  `json:"delivered"`        // Unix nanoseconds
 	IsCopy    bool   `json:"isCopy,omitempty"` // the job has read this content under another name
+	Grant     *Grant `json:"grant,omitempty"`
 }
 
 // Add records a file that has just got its content.
@@ -132,7 +144,7 @@ func (s *Step) Key() string {
 		}
 	}
 
-	text := fmt.Sprintf("%q %q", s.Dir, words)
+	text := fmt.Sprintf("%q %q", s.alias(), words)
 	for job, key := range s.References {
 		if key != "" {
 			text = strings.ReplaceAll(text, ":"+job+"/", key)

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,128 +12,193 @@ import (
 	"slices"
 	"time"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/atomicfile"
 	"consort/shared/filelist"
 )
 
-// Each step has its own file, so parallel commands need no lock. The file has three JSON values: a head, the Step and
-// its Inputs. A reader stops after the last one that it needs.
+// Each step has its own file, so parallel commands need no lock. The file has three JSON values: a head, the Step and a
+// body. A reader stops after the last one that it needs.
 
+// head is what every command reads of every step.
 type head struct {
-	Root string `json:"root"` // contains the step's directory and all outputs
+	Kind     Kind     `json:"kind"`
+	ID       string   `json:"id"`
+	Sweep    string   `json:"sweep,omitempty"`
+	Dir      string   `json:"dir"`
+	Root     string   `json:"root"`               // contains Dir and all outputs
+	Pieces   []string `json:"pieces,omitempty"`   // of its lists
+	Original string   `json:"original,omitempty"` // see copyReleased
+	Place
 }
 
-// Open reads the steps that can have files at or below some paths; "" stands for all. Without a stateDir, nothing is
-// read or saved. After an error, the record has the steps that could be read.
-func Open(stateDir string, paths ...string) (*Record, error) {
+type body struct {
+	Inputs  *Inputs     `json:"inputs"`
+	Index   List        `json:"index,omitzero"` // Inputs.Index, relative to Dir
+	Request *Submission `json:"request,omitempty"`
+}
+
+// entry is a file of the record.
+type entry struct {
+	head
+	saved  time.Time
+	step   *Step // nil until it is read
+	isLost bool  // another directory has taken the place of its project
+}
+
+// Open reads the steps that can have files at or below some paths; "" stands for all. The steps of a project that was
+// renamed are found if the project has here or one of the paths. Without a stateDir, nothing is read or saved. After an
+// error, the record has the steps that could be read.
+func Open(stateDir, here string, paths ...string) (*Record, error) {
 	r := New()
 	if stateDir == "" {
 		return r, nil
 	}
-	r.dir = filepath.Join(stateDir, "history")
-	entries, err := os.ReadDir(r.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil
-	}
+	r.stateDir = stateDir
+	r.see(here)
 
-	overlaps := func(root string) bool {
-		return slices.ContainsFunc(paths, func(p string) bool { return IsWithin(p, root) || IsWithin(root, p) })
-	}
-	for _, e := range entries {
-		if filepath.Ext(e.Name()) == ".json" {
-			err = errors.Join(err, r.readStep(filepath.Join(r.dir, e.Name()), overlaps))
+	files, err := listFiles(r.path(""))
+	for file, saved := range files {
+		e := &entry{saved: saved}
+		if damage := readFile(r.path(file), &e.head); damage != nil {
+			err = errors.Join(err, damage)
+		} else if e.Kind != "" {
+			r.entries[file] = e
 		}
 	}
+	err = errors.Join(err, r.copyReleased())
+	err = errors.Join(err, r.Include(paths...))
+	r.addOlderSteps(here)
 	return r, err
 }
 
-func (r *Record) readStep(file string, isWanted func(root string) bool) error {
-	return readFile(file, func(values *json.Decoder) error {
-		var h head
-		if err := values.Decode(&h); err != nil {
-			return err
+// Include also reads the steps for further paths.
+func (r *Record) Include(paths ...string) (err error) {
+	for _, path := range paths {
+		r.see(path)
+	}
+	for file, e := range r.entries {
+		err = errors.Join(err, r.follow(file, e))
+		overlaps := func(p string) bool { return IsWithin(p, e.Root) || IsWithin(e.Root, p) }
+		if !e.isLost && e.Kind != Request && slices.ContainsFunc(paths, overlaps) {
+			s, damage := r.read(file, e)
+			err = errors.Join(err, damage)
+			if s != nil && r.steps[s.Name] != s {
+				r.Add(s)
+			}
 		}
-		if !isWanted(h.Root) {
-			r.abandoned = appendAbandoned(r.abandoned, file, h.Root)
-			return nil
-		}
-
-		s := &Step{Outputs: map[string]Output{}}
-		if err := values.Decode(s); err != nil {
-			return err
-		}
-		r.Add(s)
-		return nil
-	})
+	}
+	return err
 }
 
-// appendAbandoned adds the file of an old step whose directory is gone.
-func appendAbandoned(files []string, file, root string) []string {
-	const life = 400 * 24 * time.Hour
-	if info, err := os.Stat(file); err != nil || time.Since(info.ModTime()) < life {
-		return files
+func (r *Record) path(file string) string { return filepath.Join(r.stateDir, "records", file) }
+
+// listFiles returns the modification times of the JSON files in a directory, by name.
+func listFiles(dir string) (map[string]time.Time, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
-	if _, err := os.Stat(root); !errors.Is(err, fs.ErrNotExist) {
-		return files
+	files := map[string]time.Time{}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && filepath.Ext(e.Name()) == ".json" {
+			files[e.Name()] = info.ModTime()
+		}
 	}
-	return append(files, file)
+	return files, err
 }
 
-func readFile(file string, read func(*json.Decoder) error) error {
-	f, err := os.Open(file)
-	if errors.Is(err, fs.ErrNotExist) { // another command has pruned it
+// readFile decodes the first values of a file. It changes none if another command has removed the file.
+func readFile(path string, values ...any) error {
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+	return decode(path, f, values...)
+}
 
-	if err := read(json.NewDecoder(f)); err != nil {
-		return fmt.Errorf("this machine's record of an earlier job is damaged; delete the file %s: %w", file, err)
+func decode(path string, text io.Reader, values ...any) error {
+	decoder := json.NewDecoder(text)
+	for _, value := range values {
+		if err := decoder.Decode(value); err != nil {
+			return fmt.Errorf("this machine's record of an earlier job is damaged; delete the file %s: %w", path, err)
+		}
 	}
 	return nil
 }
 
-func (r *Record) fileOf(s *Step) string {
-	return filepath.Join(r.dir, filelist.Hash([]byte(s.Name))[:32]+".json")
+// read returns the step of an entry, or nil.
+func (r *Record) read(file string, e *entry) (*Step, error) {
+	if e.step != nil {
+		return e.step, nil
+	}
+	s := &Step{Outputs: map[string]Output{}, Place: e.Place, file: file, original: e.Original}
+	if err := readFile(r.path(file), &struct{}{}, s); err != nil || s.Kind == "" {
+		return nil, err
+	}
+	e.step = s
+	return s, nil
 }
 
-// LoadInputs sets and returns the Inputs of a step.
+// LoadInputs sets and returns the Inputs of a step. It also sets its Request.
 func (r *Record) LoadInputs(s *Step) *Inputs {
 	if s.Inputs != nil {
 		return s.Inputs
 	}
-	s.Inputs = &Inputs{Files: map[string]Input{}}
-	if s.Kind != Run {
-		return s.Inputs
+	b := body{Inputs: &Inputs{Files: map[string]Input{}}}
+	if s.file != "" && s.Kind != Download {
+		if err := readFile(r.path(s.file), &struct{}{}, &struct{}{}, &b); err != nil {
+			b.Inputs.Unobserved = err.Error()
+			b.Inputs.IsWhole = false
+		}
 	}
-
-	err := readFile(r.fileOf(s), func(values *json.Decoder) error {
-		var skipped struct{}
-		return errors.Join(values.Decode(&skipped), values.Decode(&skipped), values.Decode(s.Inputs))
-	})
-	if err != nil {
-		s.Inputs.Unobserved = err.Error()
-		s.Inputs.IsWhole = false
-	}
+	r.takeBody(s, b)
 	return s.Inputs
+}
+
+func (r *Record) takeBody(s *Step, b body) {
+	s.Inputs = b.Inputs
+	s.Request = b.Request
+	for _, relative := range r.Expand(b.Index) {
+		s.Inputs.Index = append(s.Inputs.Index, filepath.Join(s.Dir, relative))
+	}
 }
 
 // Save adds a step, and writes it to the disk.
 func (r *Record) Save(s *Step) error {
 	r.Add(s)
-	if r.dir == "" {
+	if r.stateDir == "" {
 		return nil
 	}
-	if err := os.MkdirAll(r.dir, 0o700); err != nil {
+	return r.write(s)
+}
+
+func (r *Record) write(s *Step) error {
+	if s.Project == "" {
+		s.Place = r.PlaceOf(s.Dir, project.Of(s.Dir))
+	}
+	b := body{Inputs: r.LoadInputs(s), Request: s.Request}
+	s.file = cmp.Or(s.file, filelist.Hash([]byte(s.Name))[:32]+".json")
+	if r.entries[s.file] == nil {
+		r.entries[s.file] = new(entry)
+	}
+	e := r.entries[s.file]
+	*e = entry{head: head{s.Kind, s.ID, s.Sweep, s.Dir, s.root(), nil, s.original, s.Place}, saved: time.Now(), step: s}
+
+	for _, path := range s.Inputs.Index {
+		relative, _ := filepath.Rel(s.Dir, path) // it has come from a relative path
+		b.Index.Names = append(b.Index.Names, relative)
+	}
+	if err := r.shareLists(&e.head, &b); err != nil {
 		return err
 	}
-
-	inputs := r.LoadInputs(s)
-	return atomicfile.WriteWith(r.fileOf(s), 0o600, func(w io.Writer) error {
+	return atomicfile.WriteWith(r.path(s.file), 0o600, func(w io.Writer) error {
 		values := json.NewEncoder(w)
-		return errors.Join(values.Encode(head{s.root()}), values.Encode(s), values.Encode(inputs))
+		return errors.Join(values.Encode(e.head), values.Encode(s), values.Encode(b))
 	})
 }
 
@@ -152,52 +218,13 @@ func (s *Step) root() string {
 // Remove deletes the file of a step. A file that stays does no harm, because newer steps take precedence.
 func (r *Record) Remove(s *Step) {
 	delete(r.steps, s.Name)
-	if r.dir != "" {
-		_ = os.Remove(r.fileOf(s))
+	if s.file != "" {
+		r.removeFile(s.file)
 	}
 }
 
-// Prune removes the steps of a directory whose files have all been replaced. The newest ones stay, because the user may
-// have copied their files, and so do the runs from which a current file descends.
-func (r *Record) Prune(dir string) {
-	const mostSteps, mostFiles = 100, 20_000
-	var steps, files int
-	unwanted := map[*Step]bool{}
-	isRepeated := map[string]bool{}
-	for _, s := range slices.Backward(r.Steps()) {
-		if s.Dir != dir || !s.IsDelivered {
-			continue
-		}
-		key := s.Key()
-		isLastRun := !isRepeated[key] && (s.AtSite != "" || r.isRewritten(s))
-		isRepeated[key] = isRepeated[key] || !s.HasFailed
-		if isLastRun || len(r.Current(s)) > 0 {
-			continue
-		}
-
-		steps++
-		files += len(s.Outputs)
-		if steps > mostSteps || files > mostFiles {
-			unwanted[s] = true
-		}
-	}
-
-	r.spareOrigins(unwanted)
-	for s := range unwanted {
-		r.Remove(s)
-	}
-
-	for _, file := range r.abandoned {
-		_ = os.Remove(file) // or the next command does it
-	}
-}
-
-// isRewritten reports whether another script has replaced an output of a run, and so may depend on that run.
-func (r *Record) isRewritten(s *Step) bool {
-	for path := range s.Outputs {
-		if s.Kind == Run && (s.Main == "" || r.byPath[path].Step.Main != s.Main) {
-			return true
-		}
-	}
-	return false
+func (r *Record) removeFile(file string) {
+	delete(r.entries, file)
+	r.removeReleased(file)
+	_ = os.Remove(r.path(file))
 }

@@ -10,7 +10,7 @@ import (
 // after "git checkout". The stored record stays as it is.
 func (r *Record) WithoutUndone(ctx context.Context, disk *Disk, dir string) *Record {
 	kept := New()
-	kept.dir = r.dir
+	kept.stateDir = r.stateDir
 	onDisk := map[string]Product{}
 	for _, s := range r.Steps() {
 		if s.Kind != Run || !r.isUndone(ctx, disk, dir, s, onDisk) {

@@ -44,7 +44,7 @@ func (p *testProject) complete(s *Script, outputs map[string]string) (withheld [
 
 	report, err := s.Origin.Deliver(p.Context(), d, "", out)
 	if err == nil {
-		err = s.Origin.SaveProducts(p.Context())
+		err = s.Origin.Save(p.Context())
 	}
 	if err != nil {
 		p.Errorf("deliver %v: %v", outputs, err)
@@ -136,7 +136,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 			command: Command{Words: []string{"ls"}, IsRepeatable: true}, sent: "out/, out/a",
 		},
 		{
-			name: "damaged record", files: ignoresOut, produced: byPath{"out/a": "1"}, then: "truncate -s 9 ~/state/produced/*.json",
+			name: "damaged record", files: ignoresOut, produced: byPath{"out/a": "1"}, then: "truncate -s 9 ~/state/records/*.json",
 			sent: "out/", note: "cannot read which files", lacksData: true,
 		},
 		{

@@ -35,7 +35,6 @@ import (
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
-	"consort/shared/filelist"
 	"consort/shared/sbatch"
 	"consort/shared/script"
 	"consort/shared/shellword"
@@ -174,7 +173,6 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s.Origin.OnlyNamed = c.OnlyNamed
 	s.Origin.SkipsNotebooks = c.SkipsNotebooks
 	s.Origin.IsRepeatable = c.IsRepeatable
-	s.Origin.CommandID = filelist.Hash([]byte(here + "\n" + s.Line()))[:16]
 	s.Origin.Results = s.local(s.relative(c.Results))
 	s.Origin.ProjectLevels = project.LevelsUp(s.Origin.Shown(project.Of(here)))
 	s.Origin.Hashes = hashindex.Open(c.StateDir, project.Of(here))
@@ -288,7 +286,7 @@ func (s *Script) report() {
 }
 
 func (s *Script) openProducts(context.Context) error {
-	if err := s.Origin.OpenProducts(s.StateDir); err != nil {
+	if err := s.Origin.Begin(s.StateDir, s.Line()); err != nil {
 		s.Notef("Warning: %v", err)
 	}
 	return nil

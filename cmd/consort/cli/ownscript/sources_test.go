@@ -54,12 +54,12 @@ func TestIgnoredDataIsNoChange(t *testing.T) {
 func TestLinksFromOlderRecord(t *testing.T) {
 	p := newProject(t, "printf made >out; mkdir -p ~/state/produced")
 	s := p.mustRead(Command{})
-	text := fmt.Sprintf(`{"files": {%q: {"sha256": %q, "size": 4, "federation": "ours", "job": "j1"}}}`,
-		p.dir+"/out", filelist.Hash([]byte("made")))
+	text := fmt.Sprintf(`{"project": %q, "files": {%q: {"sha256": %q, "size": 4, "federation": "ours", "job": "j1"}}}`,
+		p.dir, p.dir+"/out", filelist.Hash([]byte("made")))
 	if err := os.WriteFile(p.home+"/state/produced/"+filelist.Hash([]byte(p.dir))[:32]+".json", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	record, err := OpenHistory(s.StateDir, p.dir, s.Places()...)
+	record, err := history.Open(s.StateDir, p.dir, s.Places()...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,12 +2,11 @@ package receive_test
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"maps"
 	"path/filepath"
 	"slices"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
@@ -41,18 +40,21 @@ func (h *scenario) submit(r *playedRun, without []string) script.Folder {
 	h.must(err)
 
 	s.Origin.IsArray = r.isArray
-	if r.record != nil {
+	s.Origin.Step.ID = s.Origin.Step.Name
+	if r.record != "" {
 		s.Origin.Tasks = h.readOrigin(r).Tasks
 	}
-	r.record, err = json.Marshal(s.Origin)
-	h.must(err)
+	r.record = s.Origin.Step.ID
+	s.Origin.Keep()
+	h.must(s.Origin.Save(h.Context()))
 	return s.Folder
 }
 
 func (h *scenario) readOrigin(r *playedRun) *receive.Origin {
-	o := new(receive.Origin)
-	h.must(json.Unmarshal(r.record, o))
-	h.must(o.OpenProducts(h.stateDir))
+	record, err := history.Open(h.stateDir, h.dir)
+	h.must(err)
+	o, err := receive.Resume(record, record.Submitted(r.record, h.dir))
+	h.must(err)
 	return o
 }
 
@@ -90,9 +92,9 @@ func (h *scenario) download(ctx context.Context, r *playedRun, dir string, downl
 	t.lacking = report.Lacking
 	t.contested = report.Conflicts[delivery.Contested]
 	if dir == r.dir {
-		r.record, err = json.Marshal(o)
+		o.Keep()
 	}
-	return t, errors.Join(err, o.SaveProducts(context.Background()))
+	return t, o.Save(context.Background())
 }
 
 func downloadArray(ctx context.Context, o *receive.Origin, d *delivery.Delivery, r *playedRun) (receive.Report, error) {

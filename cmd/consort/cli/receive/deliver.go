@@ -124,7 +124,7 @@ func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []Withheld,
 
 	noting.Lock()
 	defer noting.Unlock()
-	o.noteProducts(d, report, hasCompleted)
+	o.noteRest(d, report, hasCompleted)
 	o.noteOutputs(d, delivered, err == nil)
 	return report, err
 }

@@ -74,7 +74,7 @@ type playedRun struct {
 	dir            string // for the results, relative to the project
 	newest         *playedVersion
 	jobs           []*playedJob // the current ones
-	record         []byte       // of the client
+	record         string       // the id of its step
 
 	last       tree            // the project after the last delivery or submission; nil before the first delivery
 	isFinished bool            // all current jobs were delivered

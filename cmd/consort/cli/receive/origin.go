@@ -20,7 +20,7 @@ import (
 )
 
 // Origin is what this machine must remember to take the files of a job. A server could send any file, so none of this
-// comes from there. It is stored as JSON while the job runs.
+// comes from there. It is stored as JSON in the record of its job.
 type Origin struct {
 	NotebookDir string `json:",omitempty"` // in which the cells run, if the script is a notebook
 
@@ -28,7 +28,7 @@ type Origin struct {
 	Directory string            `json:"directory"` // its stored path
 	Results   string            `json:"results"`   // absolute
 	Started   time.Time         `json:"started"`
-	Sent      map[string]string `json:"sent"`                // SHA-256 by path; empty for a folder
+	Sent      map[string]string `json:"-"`                   // SHA-256 by path; empty for a folder; see Keep
 	Code      map[string]bool   `json:"code"`                // paths in lower case; their folders end with "/"
 	Named     []string          `json:"named"`               // by the command
 	Fetch     []string          `json:"fetch"`               // patterns
@@ -58,10 +58,12 @@ type Origin struct {
 	Rows           SubmittedRows `json:"rows,omitzero"`
 	SkipsNotebooks bool          `json:"skipsNotebooks,omitempty"` // see ownscript.Command
 
-	Step *history.Step `json:"-"` // gets the delivered files; may be nil
-
-	Products Products         `json:"-"` // see OpenProducts
+	Record   *history.Record  `json:"-"` // see Begin and Resume
+	Step     *history.Step    `json:"-"` // gets the delivered files
+	Products history.Produced `json:"-"`
 	Hashes   *hashindex.Index `json:"-"` // nil after --attach
+
+	newBackups map[string]delivery.Backup // the routine ones that this command has made
 }
 
 // SubmittedRows describes the last command that has submitted a sweep.

@@ -21,7 +21,7 @@ func (p *testProject) run(id, phase string, outputs map[string]string) []string 
 	job := &userapi.Job{Attempts: []userapi.Attempt{{CollectsAll: true}}}
 	job.ID, job.Phase = id, phase
 	report, err := deliverStored(p.Context(), origin, job, outputs)
-	if err = errors.Join(err, origin.SaveProducts(p.Context())); err != nil {
+	if err = errors.Join(err, origin.Save(p.Context())); err != nil {
 		p.Fatal(err)
 	}
 	return report.Paths[delivery.BackedUp]

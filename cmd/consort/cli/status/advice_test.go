@@ -42,7 +42,7 @@ func TestListedFiles(t *testing.T) {
 		s.Words = []string{"sum", "a.dat", "b.dat"}
 	}
 	w.step(1).Inputs.Files[w.dir+"/c.dat"] = history.Input{} // uploaded, and not read
-	w.step(1).KeepNew(w.step(0).Inputs)
+	w.record.KeepNew(w.step(1), w.step(0))
 	w.step(1).Finish()
 	w.want("run it again with these new files added: c.dat", "")
 
@@ -65,7 +65,7 @@ func TestNewFileIsNotUploaded(t *testing.T) {
 	w.want("b.dat is new", command)
 	w.do("fit <a.dat >s/out")
 	w.step(1).Dir += "/s"
-	w.step(1).KeepNew(w.step(0).Inputs)
+	w.record.KeepNew(w.step(1), w.step(0))
 	w.want("b.dat is new", command)
 }
 

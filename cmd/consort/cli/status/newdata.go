@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -35,13 +36,17 @@ func (p *Project) findNewData(t *task) {
 
 	t.named = t.done.Named()
 	for _, family := range slices.Sorted(maps.Keys(t.done.Inputs.Present)) {
-		p.addNewData(t, families[family], p.newOwnFiles(t, family))
+		if !t.hasPicked(families[family]) {
+			p.addNewData(t, families[family], p.newOwnFiles(t, family))
+		}
 	}
 	for _, series := range t.done.Inputs.Series {
 		p.addNewDirs(t, series, families)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(products)) {
-		p.addNewData(t, products[kind], p.newProducts(t, products[kind]))
+		if !t.hasPicked(products[kind]) {
+			p.addNewData(t, products[kind], p.newProducts(t, products[kind]))
+		}
 	}
 }
 
@@ -58,16 +63,24 @@ func (p *Project) addNewDirs(t *task, series history.Series, families map[string
 
 // newOwnFiles returns the files of a family that have appeared, and that no job has produced.
 func (p *Project) newOwnFiles(t *task, family string) (paths []string) {
+	present := t.done.Inputs.Present[family]
+	key := fmt.Sprintf("%q %q", family, present) // many tasks have the same list
+	if known, isKnown := p.appeared[key]; isKnown {
+		return known
+	}
+
 	dir := filepath.Dir(family)
 	if p.listed[dir] == nil {
 		p.listed[dir] = history.Families(dir)
 	}
+	before := p.record.Expand(present)
 	for _, name := range p.listed[dir][family] {
 		path := filepath.Join(dir, name)
-		if _, wasPresent := slices.BinarySearch(t.done.Inputs.Present[family], name); !wasPresent && p.makerOf(path) == nil {
+		if _, wasPresent := slices.BinarySearch(before, name); !wasPresent && p.makerOf(path) == nil {
 			paths = append(paths, path)
 		}
 	}
+	p.appeared[key] = paths
 	return paths
 }
 
@@ -142,6 +155,14 @@ func (t *task) lists(read []input) bool {
 	return len(read) > 0 && !slices.ContainsFunc(read, func(in input) bool { return !in.IsOfRow && !t.named[in.path] })
 }
 
+// hasPicked reports whether the user has named one file of several. The others are no new data.
+func (t *task) hasPicked(read []input) bool {
+	if len(read) != 1 || !t.lists(read) || covers(t.patterns(), read[0].path) {
+		return false
+	}
+	return t.done.Inputs.Present[history.Family(read[0].path)].HasSeveral()
+}
+
 // patterns returns the wildcards that no shell has expanded.
 func (t *task) patterns() []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(t.named)), func(path string) bool { return !strings.ContainsAny(path, "*?[") })
@@ -160,7 +181,7 @@ func covers(patterns []string, path string) bool {
 }
 
 func (p *Project) addNewData(t *task, read []input, paths []string) {
-	if paths == nil {
+	if paths == nil || t.hasPicked(read) {
 		return
 	}
 	found := newData{isListed: t.lists(read)}
@@ -168,9 +189,6 @@ func (p *Project) addNewData(t *task, read []input, paths []string) {
 	hasPattern := found.isListed && covers(patterns, read[0].path)
 	if hasPattern {
 		found.isListed = false
-	}
-	if found.isListed && len(read) == 1 && len(t.done.Inputs.Present[history.Family(read[0].path)]) > 1 {
-		return // the user has picked one file of several
 	}
 
 	for _, path := range paths {

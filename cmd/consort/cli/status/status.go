@@ -76,6 +76,7 @@ type Project struct {
 
 	resolved map[string]string              // see withoutLinks
 	listed   map[string]map[string][]string // history.Families by directory
+	appeared map[string][]string            // see newOwnFiles
 	changed  map[*history.Step]string       // see changedSource
 	stale    map[string]string              // the files to delete, with the reasons
 	warnings []string
@@ -87,7 +88,7 @@ func New(record *history.Record, top, here string) *Project {
 		record: record, top: top, here: here, warnings: []string{},
 		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
-		changed: map[*history.Step]string{}, stale: map[string]string{},
+		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {

@@ -3,7 +3,6 @@ package status
 import (
 	"fmt"
 	"io/fs"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -59,7 +58,7 @@ func (w *world) do(events string) {
 
 func (w *world) run(name string, actions []string) {
 	w.clock++
-	in := &history.Inputs{Files: map[string]history.Input{}, Present: history.Families(w.dir), IsWhole: true}
+	in := &history.Inputs{Files: map[string]history.Input{}, Present: map[string]history.List{}, IsWhole: true}
 	s := &history.Step{
 		Name: fmt.Sprint(w.clock), ID: "j1", Kind: history.Run, Dir: w.dir, Words: []string{name}, IsDelivered: true,
 		First: time.Now(), Started: time.Now(), Inputs: in, Outputs: map[string]history.Output{},
@@ -90,7 +89,9 @@ func (w *world) run(name string, actions []string) {
 			w.act(s, action[0], filepath.Join(w.dir, action[1:]))
 		}
 	}
-	maps.Copy(in.Present, history.Families(w.dir))
+	for family, names := range history.Families(w.dir) {
+		in.Present[family] = history.List{Names: names}
+	}
 	if s.IsDelivered {
 		s.Finish()
 	}
@@ -136,7 +137,7 @@ func (w *world) act(s *history.Step, kind byte, path string) {
 			w.record.Link(&f, made, path, path)
 		}
 		s.Inputs.Files[path] = f
-		s.Inputs.Present[history.Family(path)] = history.Families(filepath.Dir(path))[history.Family(path)]
+		s.Inputs.Present[history.Family(path)] = history.List{Names: history.Families(filepath.Dir(path))[history.Family(path)]}
 	}
 }
 

@@ -1,0 +1,111 @@
+package history
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/shared/ids"
+)
+
+// Submission is what "consort run --attach" needs to take the files of a job.
+type Submission struct {
+	Origin json.RawMessage `json:"origin"` // see package receive
+	Sent   List            `json:"sent"`   // see SentList
+}
+
+// SentList returns the list for the SHA-256 of files by path.
+func SentList(sums map[string]string) (l List) {
+	for _, p := range slices.Sorted(maps.Keys(sums)) {
+		l.Names = append(l.Names, sums[p]+" "+p)
+	}
+	return l
+}
+
+// Sent reverses SentList.
+func (r *Record) Sent(l List) map[string]string {
+	sums := map[string]string{}
+	for _, line := range r.Expand(l) {
+		sum, p, _ := strings.Cut(line, " ")
+		sums[p] = sum
+	}
+	return sums
+}
+
+// NewStep returns the step for a command that begins in a directory of a project.
+func (r *Record) NewStep(dir, top string, started time.Time) *Step {
+	return &Step{
+		Name: ids.NewKey(), Kind: Run, Dir: dir, Place: r.PlaceOf(dir, top), First: started, Started: started,
+		Rows: map[string]bool{}, OtherRows: map[string]bool{}, Outputs: map[string]Output{}, Inputs: new(Inputs),
+	}
+}
+
+// matching returns the steps of some entries, from all projects. The oldest is first.
+func (r *Record) matching(isWanted func(*entry) bool) (steps []*Step) {
+	for file, e := range r.entries {
+		if !isWanted(e) {
+			continue
+		}
+		if s, _ := r.read(file, e); s != nil { // Include reports damage
+			steps = append(steps, s)
+		}
+	}
+	slices.SortFunc(steps, compareSteps)
+	return steps
+}
+
+// Submitted returns the last step that has submitted a job or a sweep and still has its Request, or nil. The steps of
+// the project at top come first.
+func (r *Record) Submitted(id, top string) (found *Step) {
+	isKnown := false
+	for file, e := range r.entries {
+		if e.ID == id && e.Kind != Download {
+			isKnown = true
+			r.seeNeighbours(e.Place)
+			_ = r.follow(file, e) // Include reports damage
+		}
+	}
+	if !isKnown {
+		return r.releasedSubmission(id)
+	}
+
+	for _, s := range r.matching(func(e *entry) bool { return e.ID == id && !e.isLost }) {
+		if r.LoadInputs(s); s.Request != nil && (found == nil || found.Project != top || s.Project == top) {
+			found = s
+		}
+	}
+	return found
+}
+
+func (r *Record) runsOfSweep(name string) []*Step {
+	return r.matching(func(e *entry) bool { return e.Kind == Run && e.Sweep == name })
+}
+
+func (r *Record) isOf(s *Step, top string) bool { return s.Project == top && !r.entries[s.file].isLost }
+
+// OtherSubmitter returns the last step that has submitted a sweep, if it belongs to another project than top.
+func (r *Record) OtherSubmitter(name, id, top string) *Step {
+	steps := slices.DeleteFunc(r.runsOfSweep(name), func(s *Step) bool { return s.ID != id })
+	if len(steps) == 0 || r.isOf(steps[len(steps)-1], top) {
+		return nil
+	}
+	return steps[len(steps)-1]
+}
+
+// Replacers returns the steps of other projects that have replaced the rows of a sweep since the project at top last
+// submitted it.
+func (r *Record) Replacers(name, top string) (replacers []*Step) {
+	own := map[string]*Step{} // by federation
+	for _, s := range r.runsOfSweep(name) {
+		switch last := own[s.Federation]; {
+		case r.isOf(s, top):
+			own[s.Federation] = s
+			replacers = slices.DeleteFunc(replacers, func(other *Step) bool { return other.Federation == s.Federation })
+		case last != nil && (s.HasReplaced || s.ID != last.ID || s.Version != last.Version):
+			replacers = append(replacers, s)
+		}
+	}
+	return replacers
+}

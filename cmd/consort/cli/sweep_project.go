@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
+	"consort/shared/definition"
+	"consort/shared/userapi"
+)
+
+// The names of sweeps belong to a user. This file keeps one project from taking the rows of another by accident.
+
+func (r *scriptRun) warnOfOtherProject(s *userapi.Sweep) {
+	if other := r.record.OtherSubmitter(s.Name, s.ID, r.script.Origin.Step.Project); other != nil {
+		r.asked.Warnf("Warning: the name %s is in use in another project, which has submitted that sweep from %s. To "+
+			"leave that project's rows alone, choose another name with --name.", s.Name, other.Dir)
+	}
+}
+
+// checkSweepNames fails if an argument has sweep:NAME, and another project has replaced this project's rows.
+func (a *App) checkSweepNames(ctx context.Context, c *userapi.Client, arguments ...string) error {
+	for _, argument := range arguments {
+		m := namesResults.FindStringSubmatch(argument)
+		if m == nil || m[2] == "" {
+			continue
+		}
+		name := strings.TrimSuffix(strings.TrimPrefix(m[2], definition.SweepScheme), definition.PartialSuffix)
+		here := realPath(".")
+		record, _ := history.Open(a.stateDir(), here) // "consort status" reports damage
+		for _, other := range slices.Backward(record.Replacers(name, project.Of(here))) {
+			s, err := c.Sweep(ctx, name)
+			if err != nil || s.ID != other.ID {
+				continue // the command itself reports an error
+			}
+			return &advice{
+				fmt.Errorf("%s does not have this project's rows any more, because another project has replaced them "+
+					"from %s", m[2], other.Dir),
+				fmt.Sprintf("Submit this project's sweep again, with another --name. If you mean the other project's "+
+					"rows, write %s%s.", definition.SweepScheme, s.ID),
+			}
+		}
+	}
+	return nil
+}
