@@ -59,6 +59,7 @@ var sections = []section{
 	{"script/rows", "bytes that a site reads and writes for 200 rows, with and without clones", measureRowCopies},
 	{"script/get", "round trips of sweep results get for 200 rows, compared with rsync", measureRowDownloads},
 	{"reads", "consort run with and without observed reads, and with ten times the files or rows", measureObservation},
+	{"status", "the client's records and consort status with 10,000 jobs, compared with 1,000", measureStatus},
 	{"study", "the record and the crate of a job that has gathered 10,000 rows, compared with 1,000", measureStudy},
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},

@@ -77,7 +77,7 @@ func statusOnBranches(u *user) {
 
 func statusWithOptions(u *user) {
 	u.ok(`git init -q; mkdir 'a b' other; cd 'a b'; echo 1 >in.dat; echo 'cat in.dat >>log; echo "$1" >out.txt' >fit.sh
-		S=hush consort run -q --key one --secret S --cores 1 fit.sh $'it\'s\n\e[1m'; ! grep -r hush ~/.config/consort/history`)
+		S=hush consort run -q --key one --secret S --cores 1 fit.sh $'it\'s\n\e[1m'; ! grep -r hush ~/.config/consort/records`)
 	u.update(`export S=hush; echo 2 >'a b/in.dat'; cd other`, "../a b/in.dat has changed", "--cores 1", "!--key", "!\x1b")
 	u.ok(`cat 'a b/out.txt'`, "it's\n\x1b[1m")
 	u.want(7, "consort status --check --server "+closedServer(), "up to date", "were not checked")

@@ -36,6 +36,7 @@ func upgradeProjects(t *testing.T, release testenv.Release) {
 		projectCase
 	}{
 		{"steps", &threeSteps{}},
+		{"wheel", &releasedWheel{}},
 		{"sealed", &sealedScripts{}},
 		{"secrets", &storedSecrets{}},
 		{"home", &temporaryHome{}},

@@ -112,13 +112,18 @@ func (s *study) addEndedWork() {
 	s.opus = opustest.NewSample(s, s.TempDir(), "https://opus.example.org", "")
 	s.importOpus()
 
+	s.fetchWheel()
+	s.pythonJobs = s.runScript("before")
+}
+
+// fetchWheel saves the Python package that the coordinator serves.
+func (s *study) fetchWheel() {
 	address := regexp.MustCompile(`/python/\S+\.whl`).FindString(s.get("/python"))
 	s.wheel = filepath.Join(s.dir, filepath.Base(address))
 	request, err := http.NewRequest(http.MethodGet, s.url+address, nil)
 	s.must(err)
 	_, wheel := s.exchange(s.world.http, request)
 	writeFile(s, s.wheel, string(wheel))
-	s.pythonJobs = s.runScript("before")
 }
 
 func (s *study) addOpenWork() {

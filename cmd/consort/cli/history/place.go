@@ -82,21 +82,20 @@ func (r *Record) see(dir string) {
 	}
 }
 
-// seeNeighbours finds a project that has got a new name in the same directory, or whose parent has.
-func (r *Record) seeNeighbours(p Place) {
-	dir := p.Project
-	for _, identity := range p.Identities {
-		if identity == "" || r.identityOf(dir) == identity {
-			return
-		}
-		dir = filepath.Dir(dir)
-		neighbours, _ := os.ReadDir(dir) // it may have been renamed itself
-		for _, e := range neighbours {
-			if e.IsDir() {
-				r.see(filepath.Join(dir, e.Name()))
-			}
+// search finds a directory that has got a new name among its neighbours, or whose parents have.
+func (r *Record) search(dir string, identities []string) (now string) {
+	if len(identities) == 0 || identities[0] == "" || r.identityOf(dir) == identities[0] {
+		return dir
+	}
+	parent := r.search(filepath.Dir(dir), identities[1:])
+	neighbours, _ := os.ReadDir(parent) // it may be gone
+	for _, e := range neighbours {
+		if other := filepath.Join(parent, e.Name()); e.IsDir() && r.identityOf(other) == identities[0] {
+			r.see(other)
+			return other
 		}
 	}
+	return dir
 }
 
 // rename is the old and the new path of a directory.

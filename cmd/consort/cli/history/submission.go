@@ -63,7 +63,7 @@ func (r *Record) Submitted(id, top string) (found *Step) {
 	for file, e := range r.entries {
 		if e.ID == id && e.Kind != Download {
 			isKnown = true
-			r.seeNeighbours(e.Place)
+			r.search(e.Project, e.Identities)
 			_ = r.follow(file, e) // Include reports damage
 		}
 	}

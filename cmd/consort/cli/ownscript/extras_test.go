@@ -137,7 +137,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		},
 		{
 			name: "damaged record", files: ignoresOut, produced: byPath{"out/a": "1"}, then: "truncate -s 9 ~/state/records/*.json",
-			sent: "out/", note: "cannot read which files", lacksData: true,
+			sent: "out/", note: "is damaged", lacksData: true,
 		},
 		{
 			name: "only named", command: Command{OnlyNamed: true, Words: []string{"a.py", "raw/1", "--out=cal/g/1"}},
