@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -100,6 +101,11 @@ func recordLike(record *history.Record, ran *history.Step, i int) error {
 
 // costOfStatus takes the best time of three runs, which must find everything up to date.
 func (p readsProject) costOfStatus(ctx context.Context) (cost statusCost, _ error) {
+	debug.FreeOSMemory()
+	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil { // a child starts with this process's peak
+		return cost, err
+	}
+
 	cost.cpu = time.Hour
 	for range 3 {
 		cmd := exec.CommandContext(ctx, p.program, "status", "--check")

@@ -22,7 +22,7 @@ func (r *Record) Origin(reader *Step, path string, in Input) *Step {
 	if out.SHA256 != "" && !reader.Inputs.MayHaveUpdated(in) {
 		return nil
 	}
-	if last := r.byPath[path]; !isRewritten && last.SHA256 == in.SHA256 { // a newer run can have confirmed the bytes
+	if last := r.last(path); !isRewritten && last.SHA256 == in.SHA256 { // a newer run can have confirmed the bytes
 		return last.Step
 	}
 

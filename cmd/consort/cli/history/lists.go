@@ -22,7 +22,7 @@ type List struct {
 
 const (
 	mostInline   = 32
-	averagePiece = 256
+	averagePiece = 512
 )
 
 // HasSeveral reports whether a list has more than one name.
@@ -42,7 +42,7 @@ func (r *Record) Expand(l List) []string {
 
 func (r *Record) pieceFile(hash string) string { return r.path(filepath.Join("lists", hash)) }
 
-func pieceHash(text []byte) string { return filelist.Hash(text)[:24] }
+func pieceHash(text []byte) string { return filelist.Hash(text)[:16] }
 
 // shareLists replaces the long lists of a step by their pieces.
 func (r *Record) shareLists(h *head, b *body) error {

@@ -68,7 +68,7 @@ func (r *Record) removeAbandoned() {
 // isRewritten reports whether another script has replaced an output of a run, and so may depend on that run.
 func (r *Record) isRewritten(s *Step) bool {
 	for path := range s.Outputs {
-		if s.Kind == Run && (s.Main == "" || r.byPath[path].Step.Main != s.Main) {
+		if s.Kind == Run && (s.Main == "" || r.last(path).Step.Main != s.Main) {
 			return true
 		}
 	}

@@ -15,9 +15,9 @@ type Record struct {
 	identities map[string]string // by path
 	seen       map[string]string // paths by identity
 
-	steps     map[string]*Step     // by name
-	byPath    map[string]Product   // the last delivery
-	byContent map[string][]Product // also those that were replaced
+	steps     map[string]*Step      // by name
+	byContent map[string][]*Product // also those that were replaced
+	writes    map[string][]*Product // likewise, by path; the last one is current
 }
 
 // Product is an output with its step.
@@ -33,7 +33,7 @@ type Product struct {
 func New() *Record {
 	return &Record{
 		opened: time.Now(), entries: map[string]*entry{}, identities: map[string]string{}, seen: map[string]string{},
-		steps: map[string]*Step{}, byPath: map[string]Product{}, byContent: map[string][]Product{},
+		steps: map[string]*Step{}, byContent: map[string][]*Product{}, writes: map[string][]*Product{},
 	}
 }
 
@@ -45,15 +45,14 @@ func (r *Record) Add(s *Step) {
 	r.steps[s.Name] = s
 	key := s.Key()
 	for path, out := range s.Outputs {
-		made := Product{out, path, s, key}
+		made := &Product{out, path, s, key}
 		r.byContent[out.SHA256] = append(r.byContent[out.SHA256], made)
-		if last, isKnown := r.byPath[path]; !isKnown || compareDeliveries(made, last) >= 0 {
-			r.byPath[path] = made
-		}
+		r.writes[path] = append(r.writes[path], made)
+		slices.SortStableFunc(r.writes[path], compareDeliveries)
 	}
 }
 
-func compareDeliveries(a, b Product) int {
+func compareDeliveries(a, b *Product) int {
 	return cmp.Or(cmp.Compare(a.Delivered, b.Delivered), a.Step.Started.Compare(b.Step.Started))
 }
 
@@ -69,14 +68,21 @@ func compareSteps(a, b *Step) int {
 
 // At returns the last delivery to a path without links. The file can have changed since.
 func (r *Record) At(path string) (Product, bool) {
-	made, isKnown := r.byPath[path]
-	return made, isKnown
+	if all := r.writes[path]; all != nil {
+		return *all[len(all)-1], true
+	}
+	return Product{}, false
+}
+
+func (r *Record) last(path string) Product {
+	made, _ := r.At(path)
+	return made
 }
 
 // Current returns the paths of a step's outputs that no later job has replaced or removed.
 func (r *Record) Current(s *Step) (paths []string) {
 	for path, out := range s.Outputs {
-		if r.byPath[path].Step == s && out.SHA256 != "" {
+		if r.last(path).Step == s && out.SHA256 != "" {
 			paths = append(paths, path)
 		}
 	}
@@ -85,13 +91,13 @@ func (r *Record) Current(s *Step) (paths []string) {
 
 // HasCopied reports whether a job has only copied some content from its inputs.
 func (r *Record) HasCopied(job, sha256 string) bool {
-	return slices.ContainsFunc(r.byContent[sha256], func(made Product) bool { return made.Job == job && made.IsCopy })
+	return slices.ContainsFunc(r.byContent[sha256], func(made *Product) bool { return made.Job == job && made.IsCopy })
 }
 
 // Makers returns the job that has written a file. For a file that was moved or copied within a project, it returns one
 // product for each job from which the file can come.
 func (r *Record) Makers(project, path string, now Content) []Product {
-	if made := r.byPath[path]; made.SHA256 == now.SHA256 {
+	if made := r.last(path); made.SHA256 == now.SHA256 {
 		return []Product{made}
 	}
 	if now.Size == 0 {
@@ -108,7 +114,7 @@ func (r *Record) Makers(project, path string, now Content) []Product {
 			continue
 		}
 		if !seen[made.Job] {
-			makers = append(makers, made)
+			makers = append(makers, *made)
 		}
 		seen[made.Path] = true
 		seen[made.Job] = true

@@ -31,12 +31,13 @@ func (r *Record) isUndone(ctx context.Context, disk *Disk, dir string, s *Step, 
 			onDisk[path] = r.lastOnDisk(ctx, disk, path)
 		}
 
-		own := Product{Output: s.Outputs[path], Step: s}
-		isEarlier := func(made Product) bool { return made.Path == path && compareDeliveries(made, own) < 0 }
+		own := &Product{Output: s.Outputs[path], Step: s}
+		isEarlier := func(made *Product) bool { return made.Step != nil && compareDeliveries(made, own) < 0 }
+		isEqual := func(made *Product) bool { return made.SHA256 == own.SHA256 && isEarlier(made) }
 		switch here := onDisk[path]; {
-		case isEarlier(here):
+		case isEarlier(&here):
 			isUndone = true
-		case here.Step == s && !slices.ContainsFunc(r.byContent[own.SHA256], isEarlier):
+		case here.Step == s && !slices.ContainsFunc(r.writes[path], isEqual):
 			return false
 		}
 	}
@@ -45,13 +46,13 @@ func (r *Record) isUndone(ctx context.Context, disk *Disk, dir string, s *Step, 
 
 // lastOnDisk returns the last delivery to a path with the content that the file has now, or the zero value.
 func (r *Record) lastOnDisk(ctx context.Context, disk *Disk, path string) (last Product) {
-	if disk.Compare(ctx, path, r.byPath[path].Content) == Same {
-		return r.byPath[path]
+	if disk.Compare(ctx, path, r.last(path).Content) == Same {
+		return r.last(path)
 	}
-	for _, made := range r.byContent[disk.Content(ctx, path).SHA256] {
-		isCandidate := made.Path == path && made.SHA256 != ""
-		if isCandidate && (last.Step == nil || compareDeliveries(made, last) > 0) {
-			last = made
+	now := disk.Content(ctx, path).SHA256
+	for _, made := range r.writes[path] {
+		if made.SHA256 == now && now != "" {
+			last = *made
 		}
 	}
 	return last
