@@ -65,13 +65,11 @@ type version struct {
 // Combine merges tasks that have written different paths. In a conflict, the task that is later in the list wins.
 // newest has the stores that the user has submitted last, as with --only-failed.
 func Combine(tasks []Task, newest Stores) Combined {
-	var paths []string
+	var files []*File
 	for _, t := range tasks {
-		for _, f := range t.Files {
-			paths = append(paths, f.Path)
-		}
+		files = append(files, t.Files...)
 	}
-	units := FindUnits(paths)
+	units := UnitsOf(files)
 
 	versions := map[Unit][]version{}
 	for i := range tasks {

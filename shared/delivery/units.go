@@ -60,6 +60,15 @@ func FindUnits(files []string) Units {
 	return units
 }
 
+// UnitsOf is FindUnits for outputs.
+func UnitsOf(files []*File) Units {
+	paths := make([]string, len(files))
+	for i, f := range files {
+		paths[i] = f.Path
+	}
+	return FindUnits(paths)
+}
+
 // Of returns the outermost unit that has a path.
 func (u Units) Of(p string) Unit {
 	for i, c := range p {

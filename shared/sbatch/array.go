@@ -132,3 +132,6 @@ func (t Task) fill(pattern string) string {
 		return strings.Repeat("0", max(0, min(width, widest)-len(value))) + value
 	})
 }
+
+// RoundVariable changes when all tasks of an array run again, so that they replace their stores at the site.
+const RoundVariable = "ARRAY_ROUND_IN_CONSORT"

@@ -43,7 +43,7 @@ func TestArrayFillsStoreAtSite(t *testing.T) {
 	u := atOwnDev(t)
 	const fill = "echo new >z/$i; rm z/gone$i"
 	u.ok("mkdir -p z ~/out/z; echo meta | tee {.,~/out}/z/.zarray; echo old | tee z/{0,1,2,gone0,gone1,gone2,kept} ~/out/z/stale")
-	u.writeArray("[ $i != 1 ] || exit 1; " + fill)
+	u.writeArray("[ $i != 1 ] || { echo bad >z/kept; exit 1; }; " + fill)
 	u.want(1, "consort run --name fill -d local:~/out job")
 	u.wantStore("~/out/z", ".zarray:meta 0:new 1:old 2:new gone1:old kept:old")
 	u.ok("cat ~/out/.consort-replaced/*/z/stale", "old")
@@ -51,6 +51,10 @@ func TestArrayFillsStoreAtSite(t *testing.T) {
 	u.writeArray(fill)
 	u.ok("consort run --name fill --only-failed -d local:~/out job", "!of a store too")
 	u.wantStore("~/out/z", ".zarray:meta 0:new 1:new 2:new kept:old")
+
+	u.writeArray("echo again >z/$i")
+	u.ok("consort run --name fill --again -d local:~/out job; consort run --name fill -d local:~/out job", "!of a store too")
+	u.wantStore("~/out/z", ".zarray:meta 0:again 1:again 2:again gone0:old gone1:old gone2:old kept:old")
 
 	u.writeArray("echo $i >z/0")
 	u.ok("consort run -d local:~/out job", `has changed these files of a store too: "z/0"`)

@@ -17,6 +17,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
+	"consort/shared/sbatch"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 )
@@ -48,20 +49,21 @@ func checkResultFolder(o *workspace.OnDisk, d *definition.Definition) error {
 
 // leaveAtSite puts outputs into the folder that their owner has chosen. It returns those that are still to be sent: the
 // values for the table of a sweep or, if the folder takes no more, all of them.
-func leaveAtSite(ctx context.Context, o *workspace.OnDisk, d *definition.Definition, given script.Folder, all []job.Output) []job.Output {
+func leaveAtSite(ctx context.Context, e *workspace.Ended, d *definition.Definition, given script.Folder, all []job.Output) []job.Output {
 	if d.OwnSite().Results == "" {
 		return all
 	}
+	o := &e.OnDisk
 	to := resultFolder(o, d)
 	to.Modes = OutputModes(o, given)
 	array, received := "", map[string]string{}
 	if d.IsArray() {
-		array = o.Lease.Sweep
+		array = o.Lease.Sweep + d.Run.Environment[sbatch.RoundVariable]
 		for _, f := range given {
 			received[script.ResultPathWithin(d.Script.Directory, f.Path)] = f.SHA256
 		}
 	}
-	outputs, report, err := deliverWithStores(ctx, o, to, array, received, outputsToLeave(o, d.Script.Directory, all))
+	outputs, report, err := deliverWithStores(ctx, e, to, array, received, outputsToLeave(o, d.Script.Directory, all))
 	if d.IsArray() { // the other files belong to the other tasks
 		delete(report.Paths, delivery.Leftover)
 		o.Notes.List("the task replaced whole datasets that are from another run, have other metadata, or are no Zarr "+

@@ -23,15 +23,10 @@ import (
 
 // This file lets the tasks of an array fill one Zarr store at the site. The first task delivers the whole store, so that
 // no chunk of an earlier run stays. The others deliver their changes without the metadata, and thus as single files.
+// A task that has failed changes nothing, so its repetition has nothing to take back.
 
-// ownersFile has the owner of each store in a folder.
+// ownersFile says for each store in a folder which array has delivered it, and which version its tasks have received.
 const ownersFile = definition.ReservedDir + "-stores"
-
-// owner says whose files a store has.
-type owner struct {
-	Array string            `json:"array"` // see arrayWith
-	Tasks map[string]string `json:"tasks"` // the row that has last written or removed a file, by path
-}
 
 // storesMu keeps a store as it is between a task's decision and its delivery.
 var storesMu sync.Mutex
@@ -42,90 +37,79 @@ type storeFile struct {
 	output         *delivery.File // nil if the task has removed the file
 }
 
-// deliverWithStores is Deliver for outputs that can have stores. array is the id of the sweep, or "" for other jobs.
+// deliverWithStores is Deliver for outputs that can have stores. array identifies the run of an array, or is "".
 func deliverWithStores(
-	ctx context.Context, o *workspace.OnDisk, to *inplace.Folder, array string, received map[string]string, outputs []*delivery.File,
+	ctx context.Context, o *workspace.Ended, to *inplace.Folder, array string, received map[string]string, outputs []*delivery.File,
 ) (*delivery.Delivery, delivery.Report, error) {
 	stores := findStores(received, outputs)
 	if len(stores) == 0 {
 		return to.Deliver(ctx, outputs)
 	}
+	if code := o.Facts.ExitCode; array != "" && (code == nil || *code != 0 || o.EndedByAgent != nil) {
+		return deliverAside(ctx, o, to, outputs)
+	}
 	storesMu.Lock()
 	defer storesMu.Unlock()
 
-	owners := map[string]owner{}
+	owners := map[string]string{}
 	text, _ := os.ReadFile(filepath.Join(to.Dir, ownersFile))
 	_ = json.Unmarshal(text, &owners) // a store without an owner is replaced as a whole
-	if array == "" && len(owners) == 0 {
-		return to.Deliver(ctx, outputs)
-	}
 
 	to.Removed = map[string]string{}
 	omitted := map[*delivery.File]bool{}
 	var contested []string
-	isMerged := map[string]bool{}
 	for dir, files := range stores {
 		isUnfit := func(f storeFile) bool { return !f.fits(ctx, to.Dir) }
-		isMerged[dir] = array != "" && owners[dir].Array == arrayWith(array, files) && !slices.ContainsFunc(files, isUnfit)
-		if isMerged[dir] {
-			contested = append(contested, owners[dir].merge(ctx, o.Lease.Row, to, files, omitted)...)
+		if array == "" || owners[dir] != ownerOf(array, files) || slices.ContainsFunc(files, isUnfit) {
+			continue
+		}
+		for _, f := range files {
+			if !f.isPassedOn() && f.isContested(ctx, to.Dir) {
+				contested = append(contested, strconv.Quote(f.path))
+			}
+			if f.output == nil {
+				to.Removed[f.path] = f.received
+			}
+			omitted[f.output] = f.isPassedOn() || f.isMark() && f.hashIn(ctx, to.Dir) != ""
 		}
 	}
 	o.Notes.List("another task has changed these files of a store too", contested, "")
 	d, report, err := to.Deliver(ctx, slices.DeleteFunc(outputs, func(f *delivery.File) bool { return omitted[f] }))
-	if err != nil {
-		return d, report, err
-	}
 
+	earlier := maps.Clone(owners)
 	for dir, files := range stores {
 		isPlaced := slices.ContainsFunc(files, func(f storeFile) bool { return report.Placed[f.output] != 0 })
-		if !isMerged[dir] && isPlaced { // and not saved next to a protected store
-			owners[dir] = newOwner(array, o.Lease.Row, files)
+		if array == "" {
+			delete(owners, dir)
+		} else if isPlaced { // and not saved next to a protected store
+			owners[dir] = ownerOf(array, files)
 		}
+	}
+	if err != nil || maps.Equal(owners, earlier) {
+		return d, report, err
 	}
 	text, _ = json.Marshal(owners) // strings cannot fail
 	return d, report, atomicfile.Write(filepath.Join(to.Dir, ownersFile), text, 0o644)
 }
 
-func newOwner(array, row string, files []storeFile) owner {
-	o := owner{arrayWith(array, files), map[string]string{}}
-	for _, f := range files {
-		if !f.isPassedOn() && !f.isMark() {
-			o.Tasks[f.path] = row
-		}
-	}
-	return o
-}
+// deliverAside puts what a task has written in stores among the backups. The stores may be private.
+func deliverAside(ctx context.Context, o *workspace.Ended, to *inplace.Folder, outputs []*delivery.File) (*delivery.Delivery, delivery.Report, error) {
+	aside := path.Join(delivery.ReplacedDir, to.Job+"-own")
+	_ = os.Mkdir(filepath.Join(to.Dir, delivery.ReplacedDir), 0o777)
+	_ = os.Mkdir(filepath.Join(to.Dir, aside), 0o700) // or the delivery fails too
+	delivery.IgnoreBackups(to.Dir)
+	o.Notes.Add("the task has failed, so its changes to Zarr stores were saved in %s", filepath.Join(to.Dir, aside))
 
-// merge chooses what a task changes in the store, and returns the files that another task has changed too. A repeated
-// task also takes back the changes of its earlier run.
-func (o owner) merge(ctx context.Context, row string, to *inplace.Folder, files []storeFile, omitted map[*delivery.File]bool) (contested []string) {
-	for p, writer := range o.Tasks {
-		if writer == row { // a file that is an output again is replaced instead
-			to.Removed[p] = storeFile{path: p}.hashIn(ctx, to.Dir)
-			delete(o.Tasks, p)
+	units := delivery.UnitsOf(outputs)
+	outputs = slices.DeleteFunc(outputs, func(f *delivery.File) bool {
+		return units.Of(f.Path).Kind == delivery.Store && f.Change != siteapi.Written
+	})
+	for _, f := range outputs {
+		if units.Of(f.Path).Kind == delivery.Store {
+			f.Path = path.Join(aside, f.Path)
 		}
 	}
-	for _, f := range files {
-		_, isChanged := o.Tasks[f.path]
-		_, isTakenBack := to.Removed[f.path]
-		switch {
-		case f.isMark():
-			omitted[f.output] = f.hashIn(ctx, to.Dir) != ""
-			continue
-		case f.isPassedOn():
-			omitted[f.output] = !isTakenBack
-			continue
-		case isChanged && f.hashIn(ctx, to.Dir) != f.hash(ctx):
-			contested = append(contested, strconv.Quote(f.path))
-		case f.output == nil && !isChanged && !isTakenBack:
-			to.Removed[f.path] = f.received
-		}
-		if f.output != nil || !isChanged { // a written chunk wins over a removal
-			o.Tasks[f.path] = row
-		}
-	}
-	return contested
+	return to.Deliver(ctx, outputs)
 }
 
 // findStores returns the sorted files of each store among the outputs.
@@ -134,9 +118,8 @@ func findStores(received map[string]string, outputs []*delivery.File) map[string
 	for _, f := range outputs {
 		byPath[f.Path] = f
 	}
-	paths := slices.Collect(maps.Keys(byPath))
-	units := delivery.FindUnits(paths)
-	paths = slices.AppendSeq(paths, maps.Keys(received))
+	units := delivery.UnitsOf(outputs)
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(byPath)), maps.Keys(received))
 	slices.Sort(paths)
 
 	stores := map[string][]storeFile{}
@@ -148,8 +131,8 @@ func findStores(received map[string]string, outputs []*delivery.File) map[string
 	return stores
 }
 
-// arrayWith is equal for the tasks of one array that have received the same store.
-func arrayWith(array string, files []storeFile) string {
+// ownerOf is equal for the tasks of one array that have received the same store.
+func ownerOf(array string, files []storeFile) string {
 	var list []byte
 	for _, f := range files {
 		if f.received != "" {
@@ -170,6 +153,11 @@ func (f storeFile) fits(ctx context.Context, folder string) bool {
 	there := f.hashIn(ctx, folder)
 	isNewArray := there == "" && f.received == ""
 	return isNewArray || there == f.hash(ctx)
+}
+
+func (f storeFile) isContested(ctx context.Context, folder string) bool {
+	there := f.hashIn(ctx, folder)
+	return there != f.received && there != f.hash(ctx)
 }
 
 func (f storeFile) isMark() bool { return delivery.IsStoreMark(path.Base(f.path)) }

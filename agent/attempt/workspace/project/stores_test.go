@@ -1,7 +1,6 @@
 package project
 
 import (
-	"cmp"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -21,7 +20,7 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 	)
 	given := []string{"z/.zarray", "m", "z/0", "old", "z/1", "old"}
 	type task struct {
-		array, command string // ARRAY, or ARRAY/ROW for a repeated task; a job without an array is no task
+		array, command string // a job without an array is no task
 		files          []string
 	}
 	for name, c := range map[string]struct {
@@ -60,21 +59,13 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 			tasks: []task{{"s1", "echo a >z/0", given[:2]}, {"s1", "echo n >z/.zarray; echo b >z/1", given[:2]}},
 			want:  ".zarray:n 1:b", backup: "j1/z/.zarray:m j1/z/0:a", note: whole,
 		},
-		"a repeated task writes another chunk": {
-			tasks: []task{{"s1/r", create + "echo a >z/0", nil}, {"s1", create + "echo b >z/1", nil}, {"s1/r", create + "echo c >z/2", nil}},
-			want:  ".zarray:m 1:b 2:c", backup: "j2/z/0:a",
+		"failed task": {
+			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "rm z/0; echo n >z/.zarray; echo b >z/1 # fails", given}},
+			want:  ".zarray:m 0:a 1:old", backup: "j1-own/z/.zarray:n j1-own/z/1:b",
 		},
-		"a repeated task removes its chunk": {
-			tasks: []task{{"s1/r", "echo a >z/0", given}, {"s1/r", "rm z/0", given}},
-			want:  ".zarray:m 1:old", backup: "j1/z/0:a",
-		},
-		"a repeated task leaves its chunks alone": {
-			tasks: []task{{"s1/r", "echo a >z/0; rm z/1", given}, {"s1/r", "echo c >z/2", given}},
-			want:  ".zarray:m 0:old 1:old 2:c", backup: "j1/z/0:a",
-		},
-		"a repeated task writes its chunk again": {
-			tasks: []task{{"s1/r", "echo a >z/0", given}, {"s1/r", "echo b >z/0", given}},
-			want:  ".zarray:m 0:b 1:old", backup: "j1/z/0:a",
+		"first task fails": {
+			tasks: []task{{"s1", create + "echo a >z/0 # fails", nil}, {"s1", create + "echo b >z/1", nil}},
+			want:  ".zarray:m 1:b", backup: "j0-own/z/.zarray:m j0-own/z/0:a",
 		},
 		"table": {
 			tasks: []task{{"s1", table + "echo a >z/0", nil}, {"s1", table, nil}},
@@ -98,15 +89,14 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 			for i, task := range c.tasks {
 				j := jobtest.New(t)
 				j.Lease.Job = fmt.Sprint("j", i)
-				array, row, _ := strings.Cut(task.array, "/")
-				j.Lease.Sweep = array
+				j.Lease.Sweep = task.array
 				text := fmt.Sprintf("script.site = { name = 'tycho.ada', results = %q }\n", dir)
-				if array != "" {
-					j.Lease.Row = cmp.Or(row, j.Lease.Job)
+				if task.array != "" {
 					text += "run.environment.SLURM_ARRAY_JOB_ID = '7'"
 				}
 				b := workspacetest.Script(t, j, task.command, text, withNewlines(task.files)...)
 				e := workspacetest.Run(t, workspacetest.Prepare(t, newCopy(j), b))
+				e.Facts.ExitCode = new(strings.Count(task.command, "# fails"))
 				for range 2 { // as after a restart of the agent
 					workspacetest.WantOutputs(t, newCopy(j), b, e)
 				}

@@ -79,7 +79,7 @@ func (c *Compared) Collect(ctx context.Context) (workspace.Collected, error) {
 	c.markChanges(all)
 	countPassedOn(e, c.bundle, c.Given, all)
 	noteNamesOfNest(e, all)
-	all = leaveAtSite(ctx, &e.OnDisk, d, c.Given, all)
+	all = leaveAtSite(ctx, e, d, c.Given, all)
 	if d.Reproduction == nil {
 		all = withHomeArchive(ctx, e, all)
 	}

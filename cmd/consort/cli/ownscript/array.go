@@ -103,4 +103,7 @@ func (s *Script) keepArrayID() {
 	if s.Array != nil && err == nil && id >= leastArrayID {
 		s.variables[sbatch.ArrayIDVariable] = strconv.Itoa(id)
 	}
+	if round := s.Earlier.Definition.Run.Environment[sbatch.RoundVariable]; round != "" {
+		s.variables[sbatch.RoundVariable] = round
+	}
 }

@@ -51,15 +51,11 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 // admit returns the files of a job that may be delivered, with their paths below d.Dir, and those that may not. It adds
 // the job's directories to d, and the paths that must stay.
 func (o *Origin) admit(ctx context.Context, d *delivery.Delivery, out Outputs) (files []*delivery.File, held []Withheld) {
-	var paths []string
-	for _, f := range out.Files {
-		paths = append(paths, f.Path)
-	}
-	units := delivery.FindUnits(paths)
+	units := delivery.UnitsOf(out.Files)
 	isOutside := map[string]bool{} // the rest of such a unit must not replace a whole one
-	for _, p := range paths {
-		if unit := units.Of(p); unit.Kind != delivery.Single {
-			_, why := o.Target(d.Dir, p)
+	for _, f := range out.Files {
+		if unit := units.Of(f.Path); unit.Kind != delivery.Single {
+			_, why := o.Target(d.Dir, f.Path)
 			isOutside[unit.Path] = isOutside[unit.Path] || why == WhyOutside
 		}
 	}
