@@ -38,6 +38,9 @@ type Study struct {
 	// PageSHA256 shows accidental edits of the page.
 	PageSHA256 string `json:"pageSha256,omitempty"`
 
+	// Secrets has the jobs that their sites have searched, by id, if the query has asked for them. No crate stores it.
+	Secrets map[string]userapi.JobSecrets `json:"-"`
+
 	sources map[string]*Source // by name@version
 	lines   func(step int) (io.ReadCloser, error)
 }
@@ -69,7 +72,16 @@ func FromServer(f io.ReaderAt) (*Study, error) {
 		starts = append(starts, at)
 	}
 	s.useLines(f, starts)
-	return s, nil
+
+	s.Secrets = map[string]userapi.JobSecrets{}
+	for lines.Scan() {
+		var job userapi.JobSecrets
+		if err := json.Unmarshal(lines.Bytes(), &job); err != nil {
+			return nil, err
+		}
+		s.Secrets[job.Job] = job
+	}
+	return s, lines.Err()
 }
 
 // useLines takes the records from a file. starts has the offset of each step, and of the end.

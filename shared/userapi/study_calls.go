@@ -29,6 +29,7 @@ func (c *Client) StudyJobs(ctx context.Context, id string, to *os.File) error {
 type StudyQuery struct {
 	IDs     []string // of 1 to MaxStudyIDs jobs, results or sweeps
 	Without []string // ids of steps that are left out unless a job is known to have read their outputs
+	Secrets bool     // asks for the lines of JobSecrets, which an older server does not send
 }
 
 // MaxStudyIDs limits StudyQuery.IDs.
@@ -45,6 +46,9 @@ func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) 
 	}
 	if len(q.Without) > 0 {
 		query.Set("without", strings.Join(q.Without, ","))
+	}
+	if q.Secrets {
+		query.Set("secrets", "true")
 	}
 
 	return c.do(ctx, &request{
