@@ -42,11 +42,20 @@ func (a *Attempt) loadFinal(into any, build func() (any, error)) error {
 }
 
 // finalFacts completes the facts for the last message, which has a manifest.
-func (a *Attempt) finalFacts(ctx context.Context, sent upload.Manifest) siteapi.Facts {
+func (a *Attempt) finalFacts(ctx context.Context, sent upload.Manifest, logs []siteapi.Log) (siteapi.Facts, error) {
+	secrets, err := a.uploader.SearchSecrets(ctx, a.onDisk().Work(), sent, logs)
+	if err != nil {
+		return siteapi.Facts{}, err
+	}
+
 	usage := finalUsage(ctx, a.followedJob(), a.record().Facts.Usage)
 	files := a.record().finalFiles(a.onDisk(), sent)
 	a.amend(func(r *record) { r.Facts.Usage, r.Facts.Files = usage, files })
-	return a.facts()
+
+	facts := a.facts()
+	facts.Logs = logs
+	facts.Secrets = secrets
+	return facts, nil
 }
 
 // finalUsage adds what the accounting of the batch system has measured. It arrives some time after the end of the job.

@@ -120,6 +120,7 @@ const (
 func (rt *Runtime) signFragment(on *workspace.OnDisk, outcome, manifestHash string, facts siteapi.Facts) (*siteapi.Fragment, error) {
 	facts.Files = signedFiles(facts.Files)
 	facts.NoteCodes = nil
+	facts.Secrets = nil
 	p := siteapi.FragmentPayload{
 		Site: rt.Site, ClusterID: rt.ClusterID, Job: on.Lease.Job, Epoch: on.Lease.Epoch,
 		Digest: on.Lease.Definition.Digest, Outcome: outcome, Argv: shortArgv(on.Argv), ManifestHash: manifestHash, Facts: facts,

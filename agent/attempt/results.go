@@ -108,7 +108,7 @@ func (a *Attempt) send(ctx context.Context, send sender, files []job.Output) ([]
 
 // sendManifest sends the list of outputs, unless the user ends the job meanwhile.
 func (a *Attempt) sendManifest(ctx context.Context, files []job.Output) (upload.Manifest, error) {
-	return a.uploader.SendManifest(ctx, files, func() error {
+	return a.uploader.SendManifest(ctx, a.onDisk().Work(), files, func() error {
 		if a.stage() == journal.Cancelling {
 			return nil
 		}
@@ -136,7 +136,10 @@ func (a *Attempt) prepareCommit(ctx context.Context) error {
 		return err
 	}
 
-	facts := a.finalFacts(ctx, sent)
+	facts, err := a.finalFacts(ctx, sent, a.record().Facts.Logs)
+	if err != nil {
+		return err
+	}
 	fragment, err := a.rt.signFragment(a.onDisk(), outcomeCommitted, sent.Hash, facts)
 	if err != nil {
 		return err

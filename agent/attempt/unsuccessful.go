@@ -260,9 +260,7 @@ func (a *Attempt) factsWithLogs(ctx context.Context, sent upload.Manifest) (site
 		a.job.Notes.Add("the logs are not stored: %v", err)
 	}
 
-	facts := a.finalFacts(ctx, sent)
-	facts.Logs = logs
-	return facts, nil
+	return a.finalFacts(ctx, sent, logs)
 }
 
 // observeReads comes before the files are collected, and is also needed if they are not.

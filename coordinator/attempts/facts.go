@@ -12,7 +12,7 @@ import (
 	"consort/shared/usertext"
 )
 
-// Limits of what a site can report of an attempt, in bytes and entries. All of it together stays below 121 KiB: each
+// Limits of what a site can report of an attempt, in bytes and entries. All of it together stays below 128 KiB: each
 // change of an attempt writes its whole record, and a command may write 256 KiB. What honest agents report is shorter.
 const (
 	maxStamp     = 32
@@ -21,6 +21,7 @@ const (
 	maxSoftware  = 100
 	maxTransfers = 110 // one for each input, and some for the outputs
 	maxName      = 64  // of inputs and of software, as in definitions
+	maxSecrets   = 100
 	maxProtocol  = 16
 	maxRemoved   = 16 << 10 // a bit for each of 131,072 files and directories
 )
@@ -41,6 +42,7 @@ func facts(f siteapi.Facts) *command.Facts {
 		Reason:       usertext.Clip(f.Reason, maxReason),
 		Image:        usertext.Clip(f.Image, maxText),
 		Files:        attemptFiles(f.Files),
+		Secrets:      secretSearch(f.Secrets, f.Logs),
 	}
 	for _, s := range first(f.Software, maxSoftware) {
 		c.Software = append(
@@ -112,8 +114,27 @@ func attemptFiles(f *siteapi.AttemptFiles) *command.AttemptFiles {
 	return c
 }
 
+func secretSearch(s *siteapi.SecretSearch, logs []siteapi.Log) *command.SecretSearch {
+	if s == nil {
+		return nil
+	}
+	c := &command.SecretSearch{Marked: int64(s.Marked)}
+	for _, name := range first(s.Searched, maxSecrets) {
+		c.Searched = append(c.Searched, usertext.Clip(name, maxName))
+	}
+	for _, l := range logs {
+		if name := s.Logs[l.Name]; name != "" {
+			c.Logs = append(c.Logs, &command.File{Sha256: l.SHA256, Secret: usertext.Clip(name, maxName)})
+		}
+	}
+	return c
+}
+
 // fitToLevel removes the facts for which a feature level has no place. It keeps the beginning of the notes.
 func fitToLevel(f *command.Facts, level uint32) {
+	if level < command.LevelFifthRelease && f != nil {
+		f.Secrets = nil
+	}
 	if level < command.LevelFourthRelease && f != nil {
 		for i, note := range f.CodedNotes() {
 			f.Notes[i] = note.ReleasedText()

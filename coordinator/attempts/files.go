@@ -107,11 +107,12 @@ func (s *Service) checkFile(missing *MissingFile, sha256 string) error {
 // Secrets returns the values of the secret parameters to the site that runs the attempt.
 func (s *Service) Secrets(ctx context.Context, a Attempt) (siteapi.Secrets, error) {
 	answer := siteapi.Secrets{Parameters: []siteapi.Parameter{}}
-	if _, _, err := s.openAttempt(ctx, a); err != nil {
+	_, attempt, err := s.openAttempt(ctx, a)
+	if err != nil {
 		return answer, err
 	}
 	var spec *state.Spec
-	err := s.viewLocal(func(v *state.View) error {
+	err = s.viewLocal(func(v *state.View) error {
 		j, err := v.Job(a.Job)
 		if err != nil {
 			return err
@@ -130,6 +131,9 @@ func (s *Service) Secrets(ctx context.Context, a Attempt) (siteapi.Secrets, erro
 			continue
 		}
 		values, err := s.cfg.Specs.SecretValues(p)
+		if content.IsUnreadable(err) && attempt.RunningUs > 0 { // the site only searches the results, which must not be lost
+			return answer, fmt.Errorf("%w: the value of %s is missing or damaged", command.ErrInvalid, p.Name)
+		}
 		if content.IsUnreadable(err) {
 			return answer, s.returnForMissingFile(ctx, a, &MissingFile{Name: "the value of " + p.Name, Err: err})
 		}

@@ -19,6 +19,7 @@ import (
 	"consort/shared/failpoint"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/usertext"
 )
 
 // Limits of the outputs of one job.
@@ -173,6 +174,9 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 		}
 		if ids.IsScript(j.Definition) && s.cfg.State.Level() >= command.LevelFifthRelease {
 			file.Change = changes[f.Change]
+		}
+		if s.cfg.State.Level() >= command.LevelFifthRelease {
+			file.Secret = usertext.Clip(f.Secret, maxName)
 		}
 		body.Files = append(body.Files, file)
 	}

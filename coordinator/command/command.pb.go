@@ -320,7 +320,7 @@ func (x File_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use File_Change.Descriptor instead.
 func (File_Change) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61, 0}
 }
 
 type ChangeStay_Change int32
@@ -378,7 +378,7 @@ func (x ChangeStay_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeStay_Change.Descriptor instead.
 func (ChangeStay_Change) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65, 0}
 }
 
 type SetAccess_Kind int32
@@ -424,7 +424,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94, 0}
 }
 
 type Value_Type int32
@@ -476,7 +476,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -531,7 +531,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -6374,6 +6374,7 @@ type Facts struct {
 	SiteFiles     []*SiteFile            `protobuf:"bytes,700,rep,name=site_files,json=siteFiles,proto3" json:"site_files,omitempty"`
 	Files         *AttemptFiles          `protobuf:"bytes,800,opt,name=files,proto3" json:"files,omitempty"`
 	NoteCodes     []string               `protobuf:"bytes,820,rep,name=note_codes,json=noteCodes,proto3" json:"note_codes,omitempty"` // one for each note, or none; see CodedNotes
+	Secrets       *SecretSearch          `protobuf:"bytes,900,opt,name=secrets,proto3" json:"secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6562,6 +6563,74 @@ func (x *Facts) GetNoteCodes() []string {
 	return nil
 }
 
+func (x *Facts) GetSecrets() *SecretSearch {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+// SecretSearch is siteapi.SecretSearch. Only the job's owner may know it.
+type SecretSearch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Searched      []string               `protobuf:"bytes,1,rep,name=searched,proto3" json:"searched,omitempty"`
+	Marked        int64                  `protobuf:"varint,2,opt,name=marked,proto3" json:"marked,omitempty"`
+	Logs          []*File                `protobuf:"bytes,3,rep,name=logs,proto3" json:"logs,omitempty"` // only with sha256 and secret
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretSearch) Reset() {
+	*x = SecretSearch{}
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretSearch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretSearch) ProtoMessage() {}
+
+func (x *SecretSearch) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretSearch.ProtoReflect.Descriptor instead.
+func (*SecretSearch) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *SecretSearch) GetSearched() []string {
+	if x != nil {
+		return x.Searched
+	}
+	return nil
+}
+
+func (x *SecretSearch) GetMarked() int64 {
+	if x != nil {
+		return x.Marked
+	}
+	return 0
+}
+
+func (x *SecretSearch) GetLogs() []*File {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
 // AttemptFiles says where the files of an attempt are that are no results. Only the job's owner may know it.
 type AttemptFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6577,7 +6646,7 @@ type AttemptFiles struct {
 
 func (x *AttemptFiles) Reset() {
 	*x = AttemptFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6589,7 +6658,7 @@ func (x *AttemptFiles) String() string {
 func (*AttemptFiles) ProtoMessage() {}
 
 func (x *AttemptFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6602,7 +6671,7 @@ func (x *AttemptFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptFiles.ProtoReflect.Descriptor instead.
 func (*AttemptFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AttemptFiles) GetKeptIn() string {
@@ -6660,7 +6729,7 @@ type HomeArchive struct {
 
 func (x *HomeArchive) Reset() {
 	*x = HomeArchive{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6672,7 +6741,7 @@ func (x *HomeArchive) String() string {
 func (*HomeArchive) ProtoMessage() {}
 
 func (x *HomeArchive) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6685,7 +6754,7 @@ func (x *HomeArchive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeArchive.ProtoReflect.Descriptor instead.
 func (*HomeArchive) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *HomeArchive) GetSha256() string {
@@ -6731,7 +6800,7 @@ type SiteFile struct {
 
 func (x *SiteFile) Reset() {
 	*x = SiteFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6743,7 +6812,7 @@ func (x *SiteFile) String() string {
 func (*SiteFile) ProtoMessage() {}
 
 func (x *SiteFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6756,7 +6825,7 @@ func (x *SiteFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteFile.ProtoReflect.Descriptor instead.
 func (*SiteFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SiteFile) GetPath() string {
@@ -6815,7 +6884,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6827,7 +6896,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6840,7 +6909,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -6892,13 +6961,14 @@ type File struct {
 	Mode          uint32                 `protobuf:"varint,540,opt,name=mode,proto3" json:"mode,omitempty"`                               // permission bits, only in a checkpoint; 0: not known
 	ModifiedNs    int64                  `protobuf:"varint,541,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"` // since 1970, by the clock of the site; in a checkpoint or a script's result
 	Change        File_Change            `protobuf:"varint,900,opt,name=change,proto3,enum=consort.command.v1.File_Change" json:"change,omitempty"`
+	Secret        string                 `protobuf:"bytes,901,opt,name=secret,proto3" json:"secret,omitempty"` // the name of one whose value the file contains; only the job's owner may know it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6910,7 +6980,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6923,7 +6993,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *File) GetOutput() string {
@@ -7003,6 +7073,13 @@ func (x *File) GetChange() File_Change {
 	return File_UNREPORTED
 }
 
+func (x *File) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
 // StageManifest stores one part of a manifest. It is invisible until Commit. The first part has number 0.
 type StageManifest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7017,7 +7094,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7029,7 +7106,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7042,7 +7119,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -7101,7 +7178,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7190,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7203,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Output) GetId() string {
@@ -7231,7 +7308,7 @@ type Stay struct {
 
 func (x *Stay) Reset() {
 	*x = Stay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7243,7 +7320,7 @@ func (x *Stay) String() string {
 func (*Stay) ProtoMessage() {}
 
 func (x *Stay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7256,7 +7333,7 @@ func (x *Stay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stay.ProtoReflect.Descriptor instead.
 func (*Stay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Stay) GetDigest() string {
@@ -7335,7 +7412,7 @@ type ChangeStay struct {
 
 func (x *ChangeStay) Reset() {
 	*x = ChangeStay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7347,7 +7424,7 @@ func (x *ChangeStay) String() string {
 func (*ChangeStay) ProtoMessage() {}
 
 func (x *ChangeStay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7360,7 +7437,7 @@ func (x *ChangeStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeStay.ProtoReflect.Descriptor instead.
 func (*ChangeStay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ChangeStay) GetJob() string {
@@ -7407,7 +7484,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7419,7 +7496,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7432,7 +7509,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Commit) GetJob() string {
@@ -7504,7 +7581,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7516,7 +7593,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7529,7 +7606,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -7648,7 +7725,7 @@ type Stop struct {
 
 func (x *Stop) Reset() {
 	*x = Stop{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7660,7 +7737,7 @@ func (x *Stop) String() string {
 func (*Stop) ProtoMessage() {}
 
 func (x *Stop) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7673,7 +7750,7 @@ func (x *Stop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stop.ProtoReflect.Descriptor instead.
 func (*Stop) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Stop) GetManifest() *Manifest {
@@ -7706,7 +7783,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7718,7 +7795,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7731,7 +7808,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Checkpoint) GetEpoch() uint64 {
@@ -7790,7 +7867,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7802,7 +7879,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7815,7 +7892,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -7868,7 +7945,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7880,7 +7957,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7893,7 +7970,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -7953,7 +8030,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7965,7 +8042,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7978,7 +8055,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AddSite) GetName() string {
@@ -8026,7 +8103,7 @@ type LimitPersonalSites struct {
 
 func (x *LimitPersonalSites) Reset() {
 	*x = LimitPersonalSites{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8038,7 +8115,7 @@ func (x *LimitPersonalSites) String() string {
 func (*LimitPersonalSites) ProtoMessage() {}
 
 func (x *LimitPersonalSites) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8051,7 +8128,7 @@ func (x *LimitPersonalSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitPersonalSites.ProtoReflect.Descriptor instead.
 func (*LimitPersonalSites) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LimitPersonalSites) GetLimit() int32 {
@@ -8073,7 +8150,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8085,7 +8162,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8098,7 +8175,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -8132,7 +8209,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8144,7 +8221,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8157,7 +8234,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -8179,7 +8256,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8191,7 +8268,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8204,7 +8281,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -8239,7 +8316,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8251,7 +8328,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8264,7 +8341,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -8292,7 +8369,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8304,7 +8381,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8317,7 +8394,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -8345,7 +8422,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8357,7 +8434,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8370,7 +8447,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Announcement) GetText() string {
@@ -8399,7 +8476,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8411,7 +8488,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8424,7 +8501,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StartTests) GetSite() string {
@@ -8464,7 +8541,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8476,7 +8553,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8489,7 +8566,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *EndTests) GetSite() string {
@@ -8551,7 +8628,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8563,7 +8640,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8576,7 +8653,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -8597,7 +8674,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8609,7 +8686,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8622,7 +8699,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -8650,7 +8727,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8662,7 +8739,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8675,7 +8752,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -8709,7 +8786,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8721,7 +8798,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8734,7 +8811,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Retract) GetEntity() string {
@@ -8782,7 +8859,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8794,7 +8871,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8807,7 +8884,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -8827,7 +8904,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8839,7 +8916,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8852,7 +8929,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Names) GetNames() []string {
@@ -8881,7 +8958,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8893,7 +8970,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8906,7 +8983,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SaveUser) GetName() string {
@@ -8991,7 +9068,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9003,7 +9080,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9016,7 +9093,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -9090,7 +9167,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9102,7 +9179,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9115,7 +9192,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -9181,7 +9258,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9193,7 +9270,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9206,7 +9283,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AddToken) GetId() string {
@@ -9298,7 +9375,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9310,7 +9387,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9323,7 +9400,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -9351,7 +9428,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9363,7 +9440,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9376,7 +9453,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -9408,7 +9485,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9420,7 +9497,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9433,7 +9510,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -9491,7 +9568,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9503,7 +9580,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9516,7 +9593,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -9558,7 +9635,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9570,7 +9647,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9583,7 +9660,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -9612,7 +9689,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9624,7 +9701,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9637,7 +9714,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -9674,7 +9751,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9686,7 +9763,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9699,7 +9776,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -9749,7 +9826,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9761,7 +9838,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9774,7 +9851,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *StartSession) GetId() string {
@@ -9851,7 +9928,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9863,7 +9940,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9876,7 +9953,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -9904,7 +9981,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9916,7 +9993,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9929,7 +10006,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -9952,7 +10029,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9964,7 +10041,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9977,7 +10054,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -10019,7 +10096,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10031,7 +10108,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10044,7 +10121,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Notice) GetJob() string {
@@ -10074,7 +10151,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10086,7 +10163,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10099,7 +10176,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -10134,7 +10211,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10146,7 +10223,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10159,7 +10236,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -10190,7 +10267,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10202,7 +10279,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10215,7 +10292,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ShareJob) GetId() string {
@@ -10267,7 +10344,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10279,7 +10356,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10292,7 +10369,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AddLink) GetJob() string {
@@ -10341,7 +10418,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10353,7 +10430,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10366,7 +10443,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -10398,7 +10475,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10410,7 +10487,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10423,7 +10500,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -10472,7 +10549,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10484,7 +10561,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10497,7 +10574,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PutFirst) GetId() string {
@@ -10527,7 +10604,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10539,7 +10616,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10552,7 +10629,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Value) GetName() string {
@@ -10597,7 +10674,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10609,7 +10686,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10622,7 +10699,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -10672,7 +10749,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10684,7 +10761,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10697,7 +10774,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -10733,7 +10810,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10745,7 +10822,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10758,7 +10835,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -10796,7 +10873,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10808,7 +10885,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10821,7 +10898,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -10880,7 +10957,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10892,7 +10969,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10905,7 +10982,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -11052,7 +11129,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11064,7 +11141,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11077,7 +11154,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -11154,7 +11231,7 @@ type SweepLimits struct {
 
 func (x *SweepLimits) Reset() {
 	*x = SweepLimits{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11166,7 +11243,7 @@ func (x *SweepLimits) String() string {
 func (*SweepLimits) ProtoMessage() {}
 
 func (x *SweepLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11179,7 +11256,7 @@ func (x *SweepLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepLimits.ProtoReflect.Descriptor instead.
 func (*SweepLimits) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SweepLimits) GetParallel() uint32 {
@@ -11206,7 +11283,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11218,7 +11295,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11231,7 +11308,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *PassSweep) GetId() string {
@@ -11255,7 +11332,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11267,7 +11344,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11280,7 +11357,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ResetRows) GetId() string {
@@ -11323,7 +11400,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11335,7 +11412,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11348,7 +11425,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *StartRows) GetId() string {
@@ -11384,7 +11461,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11396,7 +11473,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11409,7 +11486,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -11444,7 +11521,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11456,7 +11533,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11469,7 +11546,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -11513,7 +11590,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11525,7 +11602,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11538,7 +11615,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -11657,7 +11734,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11669,7 +11746,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11682,7 +11759,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -11711,7 +11788,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11723,7 +11800,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11736,7 +11813,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *StageImport) GetJob() string {
@@ -11772,7 +11849,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11784,7 +11861,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11797,7 +11874,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -11835,7 +11912,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11847,7 +11924,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11860,7 +11937,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ImportUser) GetName() string {
@@ -11904,7 +11981,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11916,7 +11993,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11929,7 +12006,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *FormerUser) GetName() string {
@@ -11972,7 +12049,7 @@ type HoldPackages struct {
 
 func (x *HoldPackages) Reset() {
 	*x = HoldPackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11984,7 +12061,7 @@ func (x *HoldPackages) String() string {
 func (*HoldPackages) ProtoMessage() {}
 
 func (x *HoldPackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11997,7 +12074,7 @@ func (x *HoldPackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
 func (*HoldPackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *HoldPackages) GetLock() string {
@@ -12033,7 +12110,7 @@ type ReleasePackages struct {
 
 func (x *ReleasePackages) Reset() {
 	*x = ReleasePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12045,7 +12122,7 @@ func (x *ReleasePackages) String() string {
 func (*ReleasePackages) ProtoMessage() {}
 
 func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12058,7 +12135,7 @@ func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
 func (*ReleasePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ReleasePackages) GetOwner() string {
@@ -12093,7 +12170,7 @@ type DeletePackages struct {
 
 func (x *DeletePackages) Reset() {
 	*x = DeletePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12105,7 +12182,7 @@ func (x *DeletePackages) String() string {
 func (*DeletePackages) ProtoMessage() {}
 
 func (x *DeletePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12118,7 +12195,7 @@ func (x *DeletePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
 func (*DeletePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DeletePackages) GetName() string {
@@ -12147,7 +12224,7 @@ type FolderPart struct {
 
 func (x *FolderPart) Reset() {
 	*x = FolderPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12159,7 +12236,7 @@ func (x *FolderPart) String() string {
 func (*FolderPart) ProtoMessage() {}
 
 func (x *FolderPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12172,7 +12249,7 @@ func (x *FolderPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
 func (*FolderPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FolderPart) GetSet() string {
@@ -12206,7 +12283,7 @@ type StoreSources struct {
 
 func (x *StoreSources) Reset() {
 	*x = StoreSources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12218,7 +12295,7 @@ func (x *StoreSources) String() string {
 func (*StoreSources) ProtoMessage() {}
 
 func (x *StoreSources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12231,7 +12308,7 @@ func (x *StoreSources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreSources.ProtoReflect.Descriptor instead.
 func (*StoreSources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *StoreSources) GetName() string {
@@ -12302,7 +12379,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12314,7 +12391,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12327,7 +12404,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SignScript) GetName() string {
@@ -12363,7 +12440,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12375,7 +12452,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12388,7 +12465,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -12421,7 +12498,7 @@ type After_Condition struct {
 
 func (x *After_Condition) Reset() {
 	*x = After_Condition{}
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12433,7 +12510,7 @@ func (x *After_Condition) String() string {
 func (*After_Condition) ProtoMessage() {}
 
 func (x *After_Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12467,7 +12544,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12479,7 +12556,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12492,7 +12569,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -12527,7 +12604,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12539,7 +12616,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12552,7 +12629,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -12586,7 +12663,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12598,7 +12675,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12611,7 +12688,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -13231,7 +13308,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xe2\x06\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xa5\a\n" +
 	"\x05Facts\x12!\n" +
 	"\fbatch_system\x18\x01 \x01(\tR\vbatchSystem\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x12\n" +
@@ -13259,9 +13336,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"site_files\x18\xbc\x05 \x03(\v2\x1c.consort.command.v1.SiteFileB\x04\x80\xb5\x18\fR\tsiteFiles\x12=\n" +
 	"\x05files\x18\xa0\x06 \x01(\v2 .consort.command.v1.AttemptFilesB\x04\x80\xb5\x18\rR\x05files\x12$\n" +
 	"\n" +
-	"note_codes\x18\xb4\x06 \x03(\tB\x04\x80\xb5\x18\rR\tnoteCodesB\f\n" +
+	"note_codes\x18\xb4\x06 \x03(\tB\x04\x80\xb5\x18\rR\tnoteCodes\x12A\n" +
+	"\asecrets\x18\x84\a \x01(\v2 .consort.command.v1.SecretSearchB\x04\x80\xb5\x18\x0eR\asecretsB\f\n" +
 	"\n" +
-	"_exit_code\"\xc7\x01\n" +
+	"_exit_code\"p\n" +
+	"\fSecretSearch\x12\x1a\n" +
+	"\bsearched\x18\x01 \x03(\tR\bsearched\x12\x16\n" +
+	"\x06marked\x18\x02 \x01(\x03R\x06marked\x12,\n" +
+	"\x04logs\x18\x03 \x03(\v2\x18.consort.command.v1.FileR\x04logs\"\xc7\x01\n" +
 	"\fAttemptFiles\x12\x17\n" +
 	"\akept_in\x18\x01 \x01(\tR\x06keptIn\x12\x19\n" +
 	"\ball_sent\x18\x02 \x01(\bR\aallSent\x123\n" +
@@ -13289,7 +13371,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12/\n" +
-	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xa5\x03\n" +
+	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xc4\x03\n" +
 	"\x04File\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -13303,7 +13385,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04mode\x18\x9c\x04 \x01(\rB\x04\x80\xb5\x18\fR\x04mode\x12&\n" +
 	"\vmodified_ns\x18\x9d\x04 \x01(\x03B\x04\x80\xb5\x18\fR\n" +
 	"modifiedNs\x12>\n" +
-	"\x06change\x18\x84\a \x01(\x0e2\x1f.consort.command.v1.File.ChangeB\x04\x80\xb5\x18\x0eR\x06change\"4\n" +
+	"\x06change\x18\x84\a \x01(\x0e2\x1f.consort.command.v1.File.ChangeB\x04\x80\xb5\x18\x0eR\x06change\x12\x1d\n" +
+	"\x06secret\x18\x85\a \x01(\tB\x04\x80\xb5\x18\x0eR\x06secret\"4\n" +
 	"\x06Change\x12\x0e\n" +
 	"\n" +
 	"UNREPORTED\x10\x00\x12\v\n" +
@@ -13836,7 +13919,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 141)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -13903,92 +13986,93 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*Software)(nil),                      // 62: consort.command.v1.Software
 	(*Config)(nil),                        // 63: consort.command.v1.Config
 	(*Facts)(nil),                         // 64: consort.command.v1.Facts
-	(*AttemptFiles)(nil),                  // 65: consort.command.v1.AttemptFiles
-	(*HomeArchive)(nil),                   // 66: consort.command.v1.HomeArchive
-	(*SiteFile)(nil),                      // 67: consort.command.v1.SiteFile
-	(*ReportAttempt)(nil),                 // 68: consort.command.v1.ReportAttempt
-	(*File)(nil),                          // 69: consort.command.v1.File
-	(*StageManifest)(nil),                 // 70: consort.command.v1.StageManifest
-	(*Output)(nil),                        // 71: consort.command.v1.Output
-	(*Stay)(nil),                          // 72: consort.command.v1.Stay
-	(*ChangeStay)(nil),                    // 73: consort.command.v1.ChangeStay
-	(*Commit)(nil),                        // 74: consort.command.v1.Commit
-	(*FailAttempt)(nil),                   // 75: consort.command.v1.FailAttempt
-	(*Stop)(nil),                          // 76: consort.command.v1.Stop
-	(*Checkpoint)(nil),                    // 77: consort.command.v1.Checkpoint
-	(*Manifest)(nil),                      // 78: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),                  // 79: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                       // 80: consort.command.v1.AddSite
-	(*LimitPersonalSites)(nil),            // 81: consort.command.v1.LimitPersonalSites
-	(*EnrolSite)(nil),                     // 82: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),                    // 83: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                      // 84: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),                  // 85: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),                // 86: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),                  // 87: consort.command.v1.Announcement
-	(*StartTests)(nil),                    // 88: consort.command.v1.StartTests
-	(*EndTests)(nil),                      // 89: consort.command.v1.EndTests
-	(*RequestTests)(nil),                  // 90: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),                 // 91: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),                // 92: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                       // 93: consort.command.v1.Retract
-	(*MarkSeen)(nil),                      // 94: consort.command.v1.MarkSeen
-	(*Names)(nil),                         // 95: consort.command.v1.Names
-	(*SaveUser)(nil),                      // 96: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),                 // 97: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),                     // 98: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                      // 99: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),            // 100: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),                   // 101: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),                     // 102: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),                   // 103: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),                   // 104: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),                    // 105: consort.command.v1.InviteUser
-	(*SetPassword)(nil),                   // 106: consort.command.v1.SetPassword
-	(*StartSession)(nil),                  // 107: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),                // 108: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),                   // 109: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),                  // 110: consort.command.v1.MarkNotified
-	(*Notice)(nil),                        // 111: consort.command.v1.Notice
-	(*SetWebhook)(nil),                    // 112: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),                     // 113: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                      // 114: consort.command.v1.ShareJob
-	(*AddLink)(nil),                       // 115: consort.command.v1.AddLink
-	(*RevokeLink)(nil),                    // 116: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),                     // 117: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                      // 118: consort.command.v1.PutFirst
-	(*Value)(nil),                         // 119: consort.command.v1.Value
-	(*BeginUpload)(nil),                   // 120: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),                  // 121: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),                  // 122: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),                // 123: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),                     // 124: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),                   // 125: consort.command.v1.ChangeSweep
-	(*SweepLimits)(nil),                   // 126: consort.command.v1.SweepLimits
-	(*PassSweep)(nil),                     // 127: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 128: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 129: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 130: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 131: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 132: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),                  // 133: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 134: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 135: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 136: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 137: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 138: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 139: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 140: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 141: consort.command.v1.FolderPart
-	(*StoreSources)(nil),                  // 142: consort.command.v1.StoreSources
-	(*SignScript)(nil),                    // 143: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 144: consort.command.v1.ExpireScript
-	(*After_Condition)(nil),               // 145: consort.command.v1.After.Condition
-	(*ResetRows_Row)(nil),                 // 146: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 147: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 148: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 149: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 150: google.protobuf.EnumValueOptions
+	(*SecretSearch)(nil),                  // 65: consort.command.v1.SecretSearch
+	(*AttemptFiles)(nil),                  // 66: consort.command.v1.AttemptFiles
+	(*HomeArchive)(nil),                   // 67: consort.command.v1.HomeArchive
+	(*SiteFile)(nil),                      // 68: consort.command.v1.SiteFile
+	(*ReportAttempt)(nil),                 // 69: consort.command.v1.ReportAttempt
+	(*File)(nil),                          // 70: consort.command.v1.File
+	(*StageManifest)(nil),                 // 71: consort.command.v1.StageManifest
+	(*Output)(nil),                        // 72: consort.command.v1.Output
+	(*Stay)(nil),                          // 73: consort.command.v1.Stay
+	(*ChangeStay)(nil),                    // 74: consort.command.v1.ChangeStay
+	(*Commit)(nil),                        // 75: consort.command.v1.Commit
+	(*FailAttempt)(nil),                   // 76: consort.command.v1.FailAttempt
+	(*Stop)(nil),                          // 77: consort.command.v1.Stop
+	(*Checkpoint)(nil),                    // 78: consort.command.v1.Checkpoint
+	(*Manifest)(nil),                      // 79: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),                  // 80: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                       // 81: consort.command.v1.AddSite
+	(*LimitPersonalSites)(nil),            // 82: consort.command.v1.LimitPersonalSites
+	(*EnrolSite)(nil),                     // 83: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),                    // 84: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                      // 85: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),                  // 86: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),                // 87: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),                  // 88: consort.command.v1.Announcement
+	(*StartTests)(nil),                    // 89: consort.command.v1.StartTests
+	(*EndTests)(nil),                      // 90: consort.command.v1.EndTests
+	(*RequestTests)(nil),                  // 91: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),                 // 92: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),                // 93: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                       // 94: consort.command.v1.Retract
+	(*MarkSeen)(nil),                      // 95: consort.command.v1.MarkSeen
+	(*Names)(nil),                         // 96: consort.command.v1.Names
+	(*SaveUser)(nil),                      // 97: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),                 // 98: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),                     // 99: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                      // 100: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),            // 101: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),                   // 102: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),                     // 103: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),                   // 104: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),                   // 105: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),                    // 106: consort.command.v1.InviteUser
+	(*SetPassword)(nil),                   // 107: consort.command.v1.SetPassword
+	(*StartSession)(nil),                  // 108: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),                // 109: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),                   // 110: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),                  // 111: consort.command.v1.MarkNotified
+	(*Notice)(nil),                        // 112: consort.command.v1.Notice
+	(*SetWebhook)(nil),                    // 113: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),                     // 114: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                      // 115: consort.command.v1.ShareJob
+	(*AddLink)(nil),                       // 116: consort.command.v1.AddLink
+	(*RevokeLink)(nil),                    // 117: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),                     // 118: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                      // 119: consort.command.v1.PutFirst
+	(*Value)(nil),                         // 120: consort.command.v1.Value
+	(*BeginUpload)(nil),                   // 121: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),                  // 122: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),                  // 123: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),                // 124: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),                     // 125: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),                   // 126: consort.command.v1.ChangeSweep
+	(*SweepLimits)(nil),                   // 127: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 128: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 129: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 130: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 131: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 132: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 133: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),                  // 134: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 135: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 136: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 137: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 138: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 139: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 140: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 141: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 142: consort.command.v1.FolderPart
+	(*StoreSources)(nil),                  // 143: consort.command.v1.StoreSources
+	(*SignScript)(nil),                    // 144: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 145: consort.command.v1.ExpireScript
+	(*After_Condition)(nil),               // 146: consort.command.v1.After.Condition
+	(*ResetRows_Row)(nil),                 // 147: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 148: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 149: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 150: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 151: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	11,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -14011,86 +14095,86 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	50,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
 	51,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
 	52,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	68,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	70,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	74,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	75,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	79,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	69,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	71,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	75,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	76,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	80,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
 	57,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	80,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	82,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	83,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	85,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	86,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	87,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	88,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	89,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	90,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	91,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	92,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	81,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	83,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	84,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	86,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	87,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	88,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	89,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	90,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	91,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	92,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	93,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	35,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	73,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	120, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	121, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	122, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
-	93,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	94,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	96,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	97,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	98,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	99,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	101, // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	102, // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	106, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	107, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	108, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	105, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	114, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	115, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	116, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	103, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	104, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	109, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	110, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	112, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	113, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	117, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	118, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	74,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
+	121, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	122, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	123, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	94,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	95,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	97,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	98,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	99,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	100, // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	102, // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	103, // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	107, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	108, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	109, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	106, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	115, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	116, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	117, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	104, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	105, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	110, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	111, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	113, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	114, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	118, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	119, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	28,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	25,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	26,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	27,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	138, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	139, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	140, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	143, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	144, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	142, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
-	81,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
+	139, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	140, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	141, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	144, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	145, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	143, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
+	82,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
 	32,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	33,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	123, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	124, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	125, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	127, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	128, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	129, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	124, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	125, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	126, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	128, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	129, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	130, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
 	54,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
 	55,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	100, // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	131, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	134, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	136, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	101, // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	132, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	135, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	137, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	20,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
 	40,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
 	41,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 93: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	135, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	136, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
 	13,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 96: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	22,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
 	29,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	141, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	142, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
 	2,   // 100: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	3,   // 101: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
 	34,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
@@ -14098,7 +14182,7 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	30,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
 	44,  // 105: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
 	30,  // 106: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	69,  // 107: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	70,  // 107: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
 	29,  // 108: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
 	39,  // 109: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
 	29,  // 110: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
@@ -14106,9 +14190,9 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	36,  // 112: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
 	38,  // 113: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
 	42,  // 114: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	130, // 115: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	131, // 115: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
 	44,  // 116: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
-	145, // 117: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
+	146, // 117: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
 	29,  // 118: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
 	30,  // 119: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
 	36,  // 120: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
@@ -14121,69 +14205,71 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	60,  // 127: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
 	62,  // 128: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
 	63,  // 129: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	67,  // 130: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	65,  // 131: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
-	66,  // 132: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
-	64,  // 133: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	4,   // 134: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
-	69,  // 135: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	72,  // 136: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	5,   // 137: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	69,  // 138: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	78,  // 139: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	64,  // 140: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	61,  // 141: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	64,  // 142: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 143: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	78,  // 144: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	76,  // 145: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	37,  // 146: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	78,  // 147: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	77,  // 148: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	78,  // 149: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
-	71,  // 150: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	119, // 151: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	64,  // 152: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 153: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	78,  // 154: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	84,  // 155: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	43,  // 156: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	95,  // 157: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	95,  // 158: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	6,   // 159: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	111, // 160: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	6,   // 161: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	7,   // 162: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	69,  // 163: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	69,  // 164: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	69,  // 165: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	29,  // 166: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	126, // 167: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	114, // 168: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	126, // 169: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	146, // 170: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	43,  // 171: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	147, // 172: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	132, // 173: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	43,  // 174: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	59,  // 175: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	71,  // 176: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	133, // 177: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	69,  // 178: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	133, // 179: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	8,   // 180: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	137, // 181: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	99,  // 182: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	69,  // 183: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	148, // 184: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	45,  // 185: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	149, // 186: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	150, // 187: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	188, // [188:188] is the sub-list for method output_type
-	188, // [188:188] is the sub-list for method input_type
-	188, // [188:188] is the sub-list for extension type_name
-	186, // [186:188] is the sub-list for extension extendee
-	0,   // [0:186] is the sub-list for field type_name
+	68,  // 130: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	66,  // 131: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	65,  // 132: consort.command.v1.Facts.secrets:type_name -> consort.command.v1.SecretSearch
+	70,  // 133: consort.command.v1.SecretSearch.logs:type_name -> consort.command.v1.File
+	67,  // 134: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	64,  // 135: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	4,   // 136: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
+	70,  // 137: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	73,  // 138: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	5,   // 139: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	70,  // 140: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	79,  // 141: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	64,  // 142: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	61,  // 143: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	64,  // 144: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 145: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 146: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 147: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	37,  // 148: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	79,  // 149: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	78,  // 150: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	79,  // 151: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
+	72,  // 152: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	120, // 153: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	64,  // 154: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 155: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 156: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	85,  // 157: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	43,  // 158: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	96,  // 159: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	96,  // 160: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	6,   // 161: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	112, // 162: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	6,   // 163: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	7,   // 164: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	70,  // 165: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	70,  // 166: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	70,  // 167: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	29,  // 168: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	127, // 169: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	115, // 170: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	127, // 171: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	147, // 172: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	43,  // 173: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	148, // 174: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	133, // 175: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	43,  // 176: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	59,  // 177: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	72,  // 178: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	134, // 179: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	70,  // 180: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	134, // 181: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	8,   // 182: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	138, // 183: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	100, // 184: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	70,  // 185: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	149, // 186: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	45,  // 187: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	150, // 188: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	151, // 189: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	190, // [190:190] is the sub-list for method output_type
+	190, // [190:190] is the sub-list for method input_type
+	190, // [190:190] is the sub-list for extension type_name
+	188, // [188:190] is the sub-list for extension extendee
+	0,   // [0:188] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -14290,19 +14376,19 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[36].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[37].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[55].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[87].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[89].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[101].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[115].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[88].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[90].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[102].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[116].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[117].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[118].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   140,
+			NumMessages:   141,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

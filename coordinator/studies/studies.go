@@ -58,6 +58,7 @@ func (s *Service) OpenAll(ctx context.Context, p auth.Principal, q userapi.Study
 
 	w := s.newStudy(p)
 	w.without = q.Without
+	w.secrets = q.Secrets
 	for _, id := range q.IDs {
 		if err := w.addRoot(ctx, id); err != nil {
 			return nil, err
@@ -96,7 +97,7 @@ func (w *Study) addRoot(ctx context.Context, id string) error {
 	return nil
 }
 
-// WriteJobs writes the lines that userapi.JobRecord describes.
+// WriteJobs writes the lines that userapi.JobRecord and userapi.JobSecrets describe.
 func (w *Study) WriteJobs(to io.Writer) error {
 	lines := json.NewEncoder(to)
 	lines.SetEscapeHTML(false)
@@ -125,5 +126,5 @@ func (w *Study) WriteJobs(to io.Writer) error {
 			}
 		}
 	}
-	return nil
+	return w.writeSecrets(lines)
 }

@@ -37,6 +37,7 @@ type Study struct {
 	*Service
 	caller  auth.Principal
 	without []string // as in userapi.StudyQuery
+	secrets bool     // likewise
 	queue   []string
 	stepBy  map[string]*step // by job; nil until it is read
 	steps   map[string]*step
@@ -71,6 +72,8 @@ type member struct {
 	sources    []source
 	project    project
 	hasProject bool
+
+	hasOwnSecrets bool
 }
 
 // source is a job whose result is in an input.
@@ -201,7 +204,7 @@ func (w *Study) add(v *state.View, r *record) error {
 	if s == nil {
 		s = w.stepOf(r.ID)
 	}
-	r.member = &member{id: r.ID, row: r.job.RowIndex}
+	r.member = &member{id: r.ID, row: r.job.RowIndex, hasOwnSecrets: w.secrets && r.hasOwnSecrets()}
 	w.stepBy[r.ID] = s
 	s.summary.Add(&r.JobRecord)
 	for _, in := range r.Inputs {

@@ -70,6 +70,19 @@ type Facts struct {
 	Processor string `json:"processor,omitempty"`
 	// HashSeed is the PYTHONHASHSEED with which the code started: a number or "random". It is kept only in the Fragment.
 	HashSeed string `json:"hashSeed,omitempty"`
+	// Secrets is only in the last message, and not in the Fragment. Only the job's owner may know it.
+	Secrets *SecretSearch `json:"secrets,omitempty"`
+}
+
+// MinSearchedSecret is the number of characters from which a file is unlikely to contain a value by chance.
+const MinSearchedSecret = 6
+
+// SecretSearch reports on the search of an attempt's results and logs for the values of its secrets. A secret is named
+// by its variable if the job runs a script, and otherwise by its parameter.
+type SecretSearch struct {
+	Searched []string          `json:"searched,omitempty"` // the secrets for which all files were searched
+	Marked   int               `json:"marked,omitempty"`   // how many lines of the manifest have a Secret
+	Logs     map[string]string `json:"logs,omitempty"`     // by Log.Name, a secret that the log contains
 }
 
 // Config is a configuration file that the agent wrote for an attempt. Its hash reveals no secrets: definitions must not
@@ -212,6 +225,8 @@ type ManifestFile struct {
 
 	// Change is set for the files of a script, unless an older program has handled them. No hash covers it.
 	Change Change `json:"change,omitempty"`
+	// Secret names a secret whose value the file contains; see SecretSearch. No hash covers it.
+	Secret string `json:"secret,omitempty"`
 
 	FileState
 }

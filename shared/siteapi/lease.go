@@ -93,8 +93,8 @@ type Parameter struct {
 	Secret bool     `json:"secret,omitempty"`
 }
 
-// Secrets are the values of an attempt's secret parameters. The agent requests them when it needs them, and never
-// writes them to its journal.
+// Secrets are the values of an attempt's secret parameters. The agent requests them for the code, and again for a
+// SecretSearch. It never writes them to its journal.
 type Secrets struct {
 	Parameters []Parameter `json:"parameters"`
 }

@@ -155,10 +155,10 @@ func (j *JobRecord) Payload() *siteapi.FragmentPayload {
 // the job's owner gets it, with StudyQuery.Secrets: a line for each job that was searched follows the last JobRecord.
 // These lines are apart from the records, so that no crate stores them.
 type JobSecrets struct {
-	Job string `json:"job"` // JobRecord.ID, also if that job has reused the results of another
+	Job string `json:"job"` // JobRecord.ID; a job with a secret never reuses results
 	// Searched names the secrets that were searched for: the variables of a script, or the parameters of a code.
-	// A value of fewer than six characters is not searched for. Nothing is known about secrets that are not named.
-	Searched []string `json:"searched"`
+	// A value of fewer than six characters is not searched for. Any file may contain a secret that is not named.
+	Searched []string `json:"searched,omitempty"`
 	// Found has, by SHA-256, the results and logs that contain a value, each with the name of one such secret. Returned
 	// values come from one of the results.
 	Found map[string]string `json:"found,omitempty"`

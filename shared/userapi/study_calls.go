@@ -2,6 +2,7 @@ package userapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -51,7 +52,7 @@ func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) 
 		query.Set("secrets", "true")
 	}
 
-	return c.do(ctx, &request{
+	err := c.do(ctx, &request{
 		method: http.MethodGet, path: APIPrefix + studyPath + "/jobs", query: query, repeatable: true,
 		stallAfter: 10 * time.Minute,
 		consume: func(resp *http.Response) error {
@@ -62,6 +63,13 @@ func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) 
 			return to.Truncate(size)
 		},
 	})
+
+	var problem *Problem
+	if q.Secrets && errors.As(err, &problem) && problem.Status == http.StatusBadRequest { // an older server refuses it
+		q.Secrets = false
+		return c.QueryStudyJobs(ctx, q, to)
+	}
+	return err
 }
 
 // ReadStudyFiles writes the bytes of files to w, one after the other. It continues after a lost connection. The caller

@@ -76,14 +76,21 @@ type Manifest struct {
 
 	IsWhole      bool // it has all outputs that were found
 	IsCheckpoint bool
+
+	search *search // which SearchSecrets continues
+	marked int     // lines that have a secret
 }
 
 // parallelParts is how many parts of a manifest are sent at a time.
 const parallelParts = 8
 
-// SendManifest sends the list of outputs in parts. onCancel is called if the user has ended the job; its error ends the call.
-func (u *Uploader) SendManifest(ctx context.Context, files []job.Output, onCancel func() error) (Manifest, error) {
+// SendManifest marks the outputs that contain a secret, and sends their list in parts. onCancel is called if the user has
+// ended the job; its error ends the call.
+func (u *Uploader) SendManifest(ctx context.Context, work string, files []job.Output, onCancel func() error) (Manifest, error) {
 	files, home := job.CutHomeArchive(files)
+	search := u.newSearch(ctx)
+	files, marked := search.markSecrets(ctx, work, files)
+
 	all := manifestParts(files)
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelParts)
@@ -103,7 +110,7 @@ func (u *Uploader) SendManifest(ctx context.Context, files []job.Output, onCance
 	if err := g.Wait(); err != nil {
 		return Manifest{}, err
 	}
-	return Manifest{Parts: len(all), Hash: siteapi.ManifestHash(all), Home: home, IsWhole: true}, nil
+	return Manifest{Parts: len(all), Hash: siteapi.ManifestHash(all), Home: home, IsWhole: true, search: search, marked: marked}, nil
 }
 
 // manifestParts divides a manifest so that each part fits into a command of the coordinators, also with long paths.
@@ -112,7 +119,7 @@ func manifestParts(files []job.Output) (parts [][]siteapi.ManifestFile) {
 	const perState = 20 // for a siteapi.FileState
 	size := 0
 	for _, f := range files {
-		line := perLine + len(f.Output) + len(f.Path) + len(f.ContentType)
+		line := perLine + len(f.Output) + len(f.Path) + len(f.ContentType) + len(f.Secret)
 		if f.FileState != (siteapi.FileState{}) {
 			line += perState
 		}

@@ -24,12 +24,15 @@ func (h *Handlers) studyRoutes() []*route.Route {
 	id := route.Text("id", "identifier of a job or result, or sweep:NAME").Required()
 	also := route.Text("also", "further identifiers, separated by commas; shared steps are listed once")
 	without := route.Text("without", "ids of steps to leave out unless a job is known to have read their outputs")
+	secrets := route.Flag("secrets", "after the records, add a line for each of your own jobs that its site has searched "+
+		"for secrets: `job`, the names of the secrets that were `searched` for, and by SHA-256 the results and logs in which "+
+		"one was `found`")
 	return []*route.Route{
 		route.New("GET /provenance/study", "getStudy", h.getStudy, "Describe and cite all steps that led to a result").
 			With(id, also, without).Gives(userapi.Study{}),
 		route.New("GET /provenance/study/jobs", "getStudyJobs", h.getStudyJobs, "Download the records of all jobs "+
 			"that led to a result").
-			With(id, also, without).GivesFile(linesType),
+			With(id, also, without, secrets).GivesFile(linesType),
 		route.New("POST /provenance/study/files", "getStudyFiles", h.getStudyFiles, "Download files that these "+
 			"records refer to").
 			With(route.Integer("offset", "number of bytes to skip")).Takes(userapi.StudyFiles{}).GivesFile(fiber.MIMEOctetStream),
@@ -48,11 +51,16 @@ func (h *Handlers) openStudy(c *fiber.Ctx) (*studies.Study, error) {
 	if err != nil {
 		return nil, err
 	}
+	secrets, err := queryBoolean(c, "secrets")
+	if err != nil {
+		return nil, err
+	}
 
 	isComma := func(r rune) bool { return r == ',' }
 	q := userapi.StudyQuery{
 		IDs:     append([]string{l.id}, strings.FieldsFunc(lists["also"], isComma)...),
 		Without: strings.FieldsFunc(lists["without"], isComma),
+		Secrets: secrets,
 	}
 
 	ctx, stop := request.ClientContext(c)

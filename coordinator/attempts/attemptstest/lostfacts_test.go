@@ -76,7 +76,7 @@ func fill(v reflect.Value, path string, booleans bool, number *int, values map[s
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; name != "Logs" && path+name != "Files" { // they need proofs
+			if name := v.Type().Field(i).Name; name != "Logs" && path+name != "Files" && name != "Secrets" { // they need proofs or secrets
 				fill(v.Field(i), path+"."+name, booleans, number, values)
 			}
 		}
