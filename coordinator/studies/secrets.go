@@ -39,7 +39,10 @@ func (w *Study) writeSecrets(lines *json.Encoder) error {
 // value. Such a job has run itself, because jobs with secrets are not reused.
 func (r *record) hasOwnSecrets() bool {
 	isSecret := func(p siteapi.Parameter) bool { return p.Secret }
-	return slices.ContainsFunc(r.Values, isSecret) && r.service.Guard.Allow(r.caller, auth.UseKeys, auth.Job(r.job.Job)) == nil
+	if !slices.ContainsFunc(r.Values, isSecret) {
+		return false
+	}
+	return r.service.Guard.Allow(r.caller, auth.UseKeys, auth.Job(r.job.Job)) == nil
 }
 
 // readSecrets returns nil if nothing is known about a job.

@@ -86,7 +86,9 @@ const parallelParts = 8
 
 // SendManifest marks the outputs that contain a secret, and sends their list in parts. onCancel is called if the user has
 // ended the job; its error ends the call.
-func (u *Uploader) SendManifest(ctx context.Context, work string, files []job.Output, onCancel func() error) (Manifest, error) {
+func (u *Uploader) SendManifest(
+	ctx context.Context, work string, files []job.Output, onCancel func() error,
+) (Manifest, error) {
 	files, home := job.CutHomeArchive(files)
 	search := u.newSearch(ctx)
 	files, marked := search.markSecrets(ctx, work, files)
@@ -110,7 +112,9 @@ func (u *Uploader) SendManifest(ctx context.Context, work string, files []job.Ou
 	if err := g.Wait(); err != nil {
 		return Manifest{}, err
 	}
-	return Manifest{Parts: len(all), Hash: siteapi.ManifestHash(all), Home: home, IsWhole: true, search: search, marked: marked}, nil
+	return Manifest{
+		Parts: len(all), Hash: siteapi.ManifestHash(all), Home: home, IsWhole: true, search: search, marked: marked,
+	}, nil
 }
 
 // manifestParts divides a manifest so that each part fits into a command of the coordinators, also with long paths.

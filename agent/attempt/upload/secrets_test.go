@@ -51,7 +51,8 @@ func TestSearchOfLostOutput(t *testing.T) {
 		}
 
 		output := func(path, text string) job.Output {
-			return job.Output{ManifestFile: siteapi.ManifestFile{Path: path, SHA256: fmt.Sprintf("%x", sha256.Sum256([]byte(text)))}}
+			hash := fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
+			return job.Output{ManifestFile: siteapi.ManifestFile{Path: path, SHA256: hash}}
 		}
 		files, marked := s.markSecrets(t.Context(), work, []job.Output{output(path, "uploaded"), output("leak", "a éééééé")})
 		if files[0].Secret != "" || files[1].Secret != "PW" || marked != 1 {

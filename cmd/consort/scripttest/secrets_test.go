@@ -15,6 +15,7 @@ import (
 
 	"consort/coordinator/coordtest"
 	"consort/shared/rocrate"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -58,6 +59,7 @@ func (u *user) wantSecrets(got userapi.JobSecrets, searched string, found map[st
 }
 
 func TestSecretsInOutputs(t *testing.T) {
+	testenv.Need(t, "curl")
 	f := newFederation(t)
 	alice := f.alice
 	f.allow("--scripts --key " + alice.ok("consort key"))
@@ -106,10 +108,15 @@ func (f *federation) checkSecretsArePrivate(job string) {
 		}
 	}
 
+	link := t.ok("consort job share " + job + " --link 2>/dev/null")
+	study := `"$CONSORT_SERVER/api/v1/provenance/study/jobs?secrets=true&id=` + job + `"`
+	f.anonymous.ok("curl -fsSLc jar '"+link+"'; curl -sb jar "+study+"; curl -s "+study, "a.sh", "!searched")
+
 	// Not even the owner gets a mark in a document that can be passed on.
 	uws, api := f.View(job).URL, "/api/v1/jobs/"+job
 	for _, path := range []string{
-		uws, uws + "/results", uws + "/provjson", api, api + "/provenance", "/jobs/" + job, "/api/v1/provenance/study/jobs?id=" + job,
+		uws, uws + "/results", uws + "/provjson", api, api + "/provenance", "/jobs/" + job,
+		"/api/v1/provenance/study/jobs?id=" + job,
 	} {
 		answer := f.Do(coordtest.Request{Method: "GET", Path: path, Token: coordtest.Alice})
 		text := bytes.ReplaceAll(answer.Body, []byte(`\"`), []byte(`"`)) // the signed fragment is a string

@@ -25,8 +25,8 @@ func (h *Handlers) studyRoutes() []*route.Route {
 	also := route.Text("also", "further identifiers, separated by commas; shared steps are listed once")
 	without := route.Text("without", "ids of steps to leave out unless a job is known to have read their outputs")
 	secrets := route.Flag("secrets", "after the records, add a line for each of your own jobs that its site has searched "+
-		"for secrets: `job`, the names of the secrets that were `searched` for, and by SHA-256 the results and logs in which "+
-		"one was `found`")
+		"for secrets: `job`, the names of the secrets that were `searched` for, and by SHA-256 the results and logs "+
+		"in which one was `found`")
 	return []*route.Route{
 		route.New("GET /provenance/study", "getStudy", h.getStudy, "Describe and cite all steps that led to a result").
 			With(id, also, without).Gives(userapi.Study{}),

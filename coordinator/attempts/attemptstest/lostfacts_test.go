@@ -76,7 +76,9 @@ func fill(v reflect.Value, path string, booleans bool, number *int, values map[s
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; name != "Logs" && path+name != "Files" && name != "Secrets" { // they need proofs or secrets
+			name := v.Type().Field(i).Name
+			needsProof := name == "Logs" || path+name == "Files"
+			if !needsProof && name != "Secrets" { // see TestSecretsInOutputs
 				fill(v.Field(i), path+"."+name, booleans, number, values)
 			}
 		}
