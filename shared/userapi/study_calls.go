@@ -2,6 +2,7 @@ package userapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -29,6 +30,7 @@ func (c *Client) StudyJobs(ctx context.Context, id string, to *os.File) error {
 type StudyQuery struct {
 	IDs     []string // of 1 to MaxStudyIDs jobs, results or sweeps
 	Without []string // ids of steps that are left out unless a job is known to have read their outputs
+	Secrets bool     // asks for the lines of JobSecrets, which an older server does not send
 }
 
 // MaxStudyIDs limits StudyQuery.IDs.
@@ -46,8 +48,11 @@ func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) 
 	if len(q.Without) > 0 {
 		query.Set("without", strings.Join(q.Without, ","))
 	}
+	if q.Secrets {
+		query.Set("secrets", "true")
+	}
 
-	return c.do(ctx, &request{
+	err := c.do(ctx, &request{
 		method: http.MethodGet, path: APIPrefix + studyPath + "/jobs", query: query, repeatable: true,
 		stallAfter: 10 * time.Minute,
 		consume: func(resp *http.Response) error {
@@ -58,6 +63,13 @@ func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) 
 			return to.Truncate(size)
 		},
 	})
+
+	var problem *Problem
+	if q.Secrets && errors.As(err, &problem) && problem.Status == http.StatusBadRequest { // an older server refuses it
+		q.Secrets = false
+		return c.QueryStudyJobs(ctx, q, to)
+	}
+	return err
 }
 
 // ReadStudyFiles writes the bytes of files to w, one after the other. It continues after a lost connection. The caller
