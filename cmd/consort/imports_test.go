@@ -60,7 +60,8 @@ var rules = []rule{
 		forbid(isLeaf, under("coordinator"))},
 	{"in the coordinator, imports go down, so that each layer can be understood without those above it",
 		checkLayers},
-	{"in the agent, imports go down too", checkAgentLayers},
+	{"in the agent, imports go down too", goDown("agent", agentLayers)},
+	{"in the client, imports go down too", goDown("cmd/consort/cli", clientLayers)},
 	{"only the loop saves the record of an attempt, so its parts and the slots must not know the journal",
 		forbid(either(below("agent/attempt"), under("agent/slots")), exactly("agent/journal"))},
 	{"the loop of an attempt must not ask what kind of job it has: package steps chooses",
@@ -125,6 +126,20 @@ var agentLayers = [][]string{
 		"agent/partrecord", "agent/journal/wal", "agent/batch/outlook", "agent/attempt/cause", "agent/attempt/sharing"},
 }
 
+// clientLayers are the packages of the command line from top to bottom.
+var clientLayers = [][]string{
+	{"cmd/consort/cli"},
+	{"cmd/consort/cli/crate"},
+	{"cmd/consort/cli/status", "cmd/consort/cli/reproduce", "cmd/consort/cli/move"},
+	{"cmd/consort/cli/ownscript"},
+	{"cmd/consort/cli/receive"},
+	{"cmd/consort/cli/selection"},
+	{"cmd/consort/cli/history"},
+	{"cmd/consort/cli/project", "cmd/consort/cli/hashindex", "cmd/consort/cli/ownscript/lists", "cmd/consort/cli/leaks",
+		"cmd/consort/cli/samedata", "cmd/consort/cli/citation", "cmd/consort/cli/remote", "cmd/consort/cli/screen",
+		"cmd/consort/cli/move/installation"},
+}
+
 // apiLayers are the packages of coordinator/api from top to bottom. "routes" stands for all other packages there,
 // which must not import each other.
 var apiLayers = []string{
@@ -154,23 +169,24 @@ func checkLayers(g importGraph) []string {
 	return broken
 }
 
-// checkAgentLayers is checkLayers for the agent, whose packages for tests may import any other.
-func checkAgentLayers(g importGraph) []string {
+// goDown is checkLayers for another folder, whose packages for tests may import any other.
+func goDown(folder string, layers [][]string) func(importGraph) []string {
 	layerOf := func(path string) int {
 		name := strings.TrimPrefix(path, module+"/")
-		return slices.IndexFunc(agentLayers, func(l []string) bool { return slices.Contains(l, name) })
+		return slices.IndexFunc(layers, func(l []string) bool { return slices.Contains(l, name) })
 	}
 	forTests := func(path string) bool { return strings.HasSuffix(path, "test") }
 
-	var broken []string
-	for from, to := range edges(g, without(under("agent"), forTests), under("agent")) {
-		if layerOf(from) < 0 || layerOf(to) < 0 {
-			broken = append(broken, from+" or "+to+" has no layer: add it to agentLayers in this test")
-		} else if layerOf(from) >= layerOf(to) {
-			broken = append(broken, from+" imports "+to)
+	return func(g importGraph) (broken []string) {
+		for from, to := range edges(g, without(under(folder), forTests), under(folder)) {
+			if layerOf(from) < 0 || layerOf(to) < 0 {
+				broken = append(broken, from+" or "+to+" has no layer: add it to the layers in this test")
+			} else if layerOf(from) >= layerOf(to) {
+				broken = append(broken, from+" imports "+to)
+			}
 		}
+		return broken
 	}
-	return broken
 }
 
 func layerOf(path string) int {

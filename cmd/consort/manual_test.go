@@ -124,8 +124,9 @@ func TestLayersAreDocumented(t *testing.T) {
 	section, _, _ = strings.Cut(section, "\n## ")
 
 	ofCoordinator, ofAgent, _ := strings.Cut(section, "| layer | packages in `agent/`")
+	ofAgent, ofClient, _ := strings.Cut(ofAgent, "| layer | packages in `cmd/consort/cli/`")
 	documented := map[string]string{}
-	for folder, table := range map[string]string{"coordinator": ofCoordinator, "agent": ofAgent} {
+	for folder, table := range map[string]string{"coordinator": ofCoordinator, "agent": ofAgent, "cmd/consort/cli": ofClient} {
 		for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| ([^|]+) \|`).FindAllStringSubmatch(table, -1) {
 			for name := range strings.SplitSeq(row[2], ", ") {
 				documented[path.Join(folder, strings.Trim(name, "`"))] = row[1]
@@ -134,7 +135,7 @@ func TestLayersAreDocumented(t *testing.T) {
 	}
 
 	enforced := map[string]string{}
-	for _, all := range [][][]string{layers, agentLayers} {
+	for _, all := range [][][]string{layers, agentLayers, clientLayers} {
 		for i, layer := range all {
 			for _, name := range layer {
 				enforced[name] = strconv.Itoa(i + 1)
