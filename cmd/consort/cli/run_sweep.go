@@ -187,6 +187,16 @@ func (r *scriptRun) makeNextVersion(ctx context.Context, earlier *definition.Bun
 	}
 
 	r.script.NextVersion(earlier, r.onlyFailed)
+	if r.script.Array != nil && r.account.Results != "" && !r.onlyFailed {
+		var tasks []string
+		for row, err := range r.c.SweepRows(ctx, r.asked.Sweep, nil) {
+			if err != nil {
+				return nil, err
+			}
+			tasks = append(tasks, row.Name)
+		}
+		r.script.BeginRound(tasks)
+	}
 	if err := r.script.Renew(); err != nil {
 		return nil, err
 	}

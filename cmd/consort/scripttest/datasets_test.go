@@ -53,8 +53,12 @@ func TestArrayFillsStoreAtSite(t *testing.T) {
 	u.wantStore("~/out/z", ".zarray:meta 0:new 1:new 2:new kept:old")
 
 	u.writeArray("echo again >z/$i")
-	u.ok("consort run --name fill --again -d local:~/out job; consort run --name fill -d local:~/out job", "!of a store too")
+	u.ok("consort run --name fill --again -d local:~/out job; consort run --name fill -d local:~/out job", "!of a store too", "!before")
 	u.wantStore("~/out/z", ".zarray:meta 0:again 1:again 2:again gone0:old gone1:old gone2:old kept:old")
+
+	u.writeArray("echo once >z/$i")
+	u.ok("consort run --name fill --again --array 1 -d local:~/out job", "has completed before")
+	u.wantStore("~/out/z", ".zarray:meta 0:again 1:once 2:again gone0:old gone1:old gone2:old kept:old")
 
 	u.writeArray("echo $i >z/0")
 	u.ok("consort run -d local:~/out job", `has changed these files of a store too: "z/0"`)

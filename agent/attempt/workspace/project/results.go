@@ -3,7 +3,6 @@ package project
 import (
 	"context"
 	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -66,9 +65,6 @@ func leaveAtSite(ctx context.Context, e *workspace.Ended, d *definition.Definiti
 	outputs, report, err := deliverWithStores(ctx, e, to, array, received, outputsToLeave(o, d.Script.Directory, all))
 	if d.IsArray() { // the other files belong to the other tasks
 		delete(report.Paths, delivery.Leftover)
-		o.Notes.List("the task replaced whole datasets that are from another run, have other metadata, or are no Zarr "+
-			"stores; the previous versions, which may have the work of other tasks, were saved as",
-			slices.DeleteFunc(report.Paths[delivery.BackedUp], func(p string) bool { return p == outputs.BackupDir() || !isDir(p) }), "")
 	}
 	noteDelivery(o, outputs, report)
 	if err != nil {
@@ -79,11 +75,6 @@ func leaveAtSite(ctx context.Context, e *workspace.Ended, d *definition.Definiti
 		return all
 	}
 	return slices.DeleteFunc(all, func(f job.Output) bool { return f.Output == d.Main().Name })
-}
-
-func isDir(p string) bool {
-	info, err := os.Stat(p)
-	return err == nil && info.IsDir()
 }
 
 func outputsToLeave(o *workspace.OnDisk, directory string, all []job.Output) (outputs []*delivery.File) {
@@ -102,7 +93,7 @@ func outputsToLeave(o *workspace.OnDisk, directory string, all []job.Output) (ou
 }
 
 func noteDelivery(o *workspace.OnDisk, d *delivery.Delivery, report delivery.Report) {
-	if isDir(d.BackupDir()) { // the report lacks what was done before a restart of the agent
+	if !delivery.IsGone(d.BackupDir()) { // the report lacks what was done before a restart of the agent
 		o.Notes.Add("the job's outputs replaced existing files; the previous versions are in %s", d.BackupDir())
 	}
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"consort/agent/attempt/workspace"
@@ -52,15 +53,19 @@ func deliverWithStores(
 	defer storesMu.Unlock()
 
 	owners := map[string]string{}
+	task, ownJob := "/"+o.Lease.Row, array+" "+to.Job // the file also has the last job of each task
 	text, _ := os.ReadFile(filepath.Join(to.Dir, ownersFile))
 	_ = json.Unmarshal(text, &owners) // a store without an owner is replaced as a whole
 
 	to.Removed = map[string]string{}
 	omitted := map[*delivery.File]bool{}
-	var contested []string
+	var contested, unfit []string
 	for dir, files := range stores {
 		isUnfit := func(f storeFile) bool { return !f.fits(ctx, to.Dir) }
 		if array == "" || owners[dir] != ownerOf(array, files) || slices.ContainsFunc(files, isUnfit) {
+			if strings.HasPrefix(owners[dir], array+" ") {
+				unfit = append(unfit, strconv.Quote(dir))
+			}
 			continue
 		}
 		for _, f := range files {
@@ -73,7 +78,13 @@ func deliverWithStores(
 			omitted[f.output] = f.isPassedOn() || f.isMark() && f.hashIn(ctx, to.Dir) != ""
 		}
 	}
-	o.Notes.List("another task has changed these files of a store too", contested, "")
+	if len(omitted) > 0 && owners[task] != ownJob && strings.HasPrefix(owners[task], array+" ") {
+		o.Notes.Add("this task has completed before, and the chunks that it has not written again are still in the " +
+			"store; to begin a new store, run all tasks with --again")
+	}
+	o.Notes.List("these stores lack the changes of earlier tasks, which had other metadata or another version of the store; "+
+		"run all tasks with --again", unfit, "")
+	o.Notes.List("another task, or an earlier run of this one, has changed these files of a store too", contested, "")
 	d, report, err := to.Deliver(ctx, slices.DeleteFunc(outputs, func(f *delivery.File) bool { return omitted[f] }))
 
 	earlier := maps.Clone(owners)
@@ -83,6 +94,7 @@ func deliverWithStores(
 			delete(owners, dir)
 		} else if isPlaced { // and not saved next to a protected store
 			owners[dir] = ownerOf(array, files)
+			owners[task] = ownJob
 		}
 	}
 	if err != nil || maps.Equal(owners, earlier) {

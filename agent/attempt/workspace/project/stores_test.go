@@ -16,7 +16,7 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		group    = "mkdir -p z/$a; echo g >z/.zgroup; echo m >z/$a/.zarray; echo $a >z/$a/0"
 		table    = "mkdir z; echo t | tee z/table.dat z/table.info; "
 		conflict = `too: "z/0"`
-		whole    = "replaced whole datasets"
+		whole    = "lack the changes of earlier tasks"
 	)
 	given := []string{"z/.zarray", "m", "z/0", "old", "z/1", "old"}
 	type task struct {
@@ -45,11 +45,11 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		},
 		"chunks of an earlier array": {
 			tasks: []task{{"s1", create + "echo a >z/0", nil}, {"s2", create + "echo b >z/1", nil}, {"s2", create + "echo c >z/2", nil}},
-			want:  ".zarray:m 1:b 2:c", backup: "j1/z/.zarray:m j1/z/0:a", note: whole,
+			want:  ".zarray:m 1:b 2:c", backup: "j1/z/.zarray:m j1/z/0:a",
 		},
 		"another job has replaced the store": {
 			tasks: []task{{"s1", create, nil}, {"", create + "echo b >z/1", nil}, {"s1", create + "echo c >z/2", nil}},
-			want:  ".zarray:m 2:c", backup: "j2/z/.zarray:m j2/z/1:b", note: whole,
+			want:  ".zarray:m 2:c", backup: "j2/z/.zarray:m j2/z/1:b",
 		},
 		"another version was submitted": {
 			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo c >z/2", given[:2]}},
@@ -69,7 +69,7 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		},
 		"table": {
 			tasks: []task{{"s1", table + "echo a >z/0", nil}, {"s1", table, nil}},
-			want:  "table.dat:t table.info:t", backup: "j1/z/0:a j1/z/table.dat:t j1/z/table.info:t", note: whole,
+			want:  "table.dat:t table.info:t", backup: "j1/z/0:a j1/z/table.dat:t j1/z/table.info:t",
 		},
 		"two tasks write one chunk": {
 			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo b >z/0", given}},

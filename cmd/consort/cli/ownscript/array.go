@@ -5,9 +5,11 @@ import (
 	"context"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 	"consort/shared/script"
@@ -105,5 +107,16 @@ func (s *Script) keepArrayID() {
 	}
 	if round := s.Earlier.Definition.Run.Environment[sbatch.RoundVariable]; round != "" {
 		s.variables[sbatch.RoundVariable] = round
+	}
+}
+
+// BeginRound makes the tasks of an array replace their stores at the site, if all these tasks of its sweep run again.
+func (s *Script) BeginRound(tasks []string) {
+	isRepeated := map[string]bool{}
+	for _, task := range s.Array.Tasks {
+		isRepeated[strconv.Itoa(task)] = true
+	}
+	if !slices.ContainsFunc(tasks, func(task string) bool { return !isRepeated[task] }) {
+		s.variables[sbatch.RoundVariable] = ids.NewKey()
 	}
 }

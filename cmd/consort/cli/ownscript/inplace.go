@@ -200,9 +200,6 @@ func (s *Script) keepNumber() {
 func (s *Script) NextVersion(stored *definition.Bundle, onlyFailed bool) {
 	s.Earlier = stored
 	s.keepArrayID()
-	if s.Array != nil && s.Account.Results != "" && !onlyFailed {
-		s.variables[sbatch.RoundVariable] = ids.NewKey()
-	}
 	switch own := s.Account.InPlace; {
 	case own == nil:
 	case onlyFailed:
