@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"consort/cmd/consort/cli/crate"
+	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/ids"
@@ -25,6 +27,7 @@ You can also name a job or sweep:NAME, which means all its results.
 Other files of your project are left out, and so are their names and checksums. If it is not known whether a job read a
 file, or if an older job signed the names of all files, the command lists those files and asks whether to continue.
 It also reports anything that looks like a secret or a home directory, and includes a suspected secret only if you agree.
+It leaves out, and names, the hidden outputs that you never downloaded, and the outputs that contain a --secret.
 
 Files that have expired on the server are taken from the project and from git. Title, authors and licence come from
 CITATION.cff, unless you give them.
@@ -35,7 +38,7 @@ files out, so run "consort reproduce" once before you publish the crate.`
 // crateExport is one "consort crate", or one "consort prov export" of a whole study.
 type crateExport struct {
 	*App
-	export   reproduce.Export
+	export   crate.Export
 	citation citationFlags
 	inputs   []string
 	file     string
@@ -43,11 +46,11 @@ type crateExport struct {
 	shared   *pflag.FlagSet // of both commands
 	isStrict bool           // ask about doubts, and stop if the check fails
 
-	replace, dryRun, yes, allowSecrets bool
+	replace, dryRun, yes bool
 }
 
 func (a *App) crateCommand() *cobra.Command {
-	c := &crateExport{App: a, isStrict: true, export: reproduce.Export{Data: true, OnlyRead: true}}
+	c := &crateExport{App: a, isStrict: true, export: crate.Export{Data: true, OnlyRead: true}}
 	cmd := command("crate FILE...", "Export figures with everything needed to reproduce them", crateHelp,
 		`  consort crate figure3.pdf
   consort crate figures/*.pdf --to paper.crate.zip --license CC-BY-4.0
@@ -66,7 +69,7 @@ func (a *App) crateCommand() *cobra.Command {
 		"several figures)")
 	flags.BoolVar(&c.replace, "replace", false, "overwrite the file if it exists")
 	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask for a confirmation, except about suspected secrets")
-	flags.BoolVar(&c.allowSecrets, "allow-secrets", false, "write the crate even if it seems to contain a secret")
+	flags.BoolVar(&c.export.AllowSecrets, "allow-secrets", false, "include the files that contain a secret, or seem to")
 	return cmd
 }
 
@@ -114,7 +117,7 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	}
 	defer e.Client.Close()
 
-	targets := make([]reproduce.Target, len(args))
+	targets := make([]crate.Target, len(args))
 	for i, text := range args {
 		targets[i], err = c.findTarget(ctx, text)
 		if err != nil {
@@ -122,6 +125,10 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 		}
 	}
 	c.file = cmp.Or(c.file, c.usualName(targets)+".crate.zip")
+
+	e.Record = c.openHistory(e.Dir, e.Dir, e.Project)
+	e.Hashes = hashindex.Open(c.stateDir(), e.Project)
+	defer e.Hashes.Save()
 
 	e.Files, err = reproduce.NewFiles(ctx, c.inputs)
 	if err != nil {
@@ -152,7 +159,7 @@ func directoryInProject(dir, argument string) string {
 	return dir
 }
 
-func (c *crateExport) findTarget(ctx context.Context, text string) (t reproduce.Target, err error) {
+func (c *crateExport) findTarget(ctx context.Context, text string) (t crate.Target, err error) {
 	t.Name = text
 	if namesFile(text) {
 		f, err := c.findResult(ctx, c.export.Client, text)
@@ -160,7 +167,7 @@ func (c *crateExport) findTarget(ctx context.Context, text string) (t reproduce.
 			return t, err
 		}
 		made := f.made.File
-		return reproduce.Target{Name: text, ID: f.made.ID, Job: made.Job, Result: made.Result, Local: realPath(text), SHA256: f.sha256}, nil
+		return crate.Target{Name: text, ID: f.made.ID, Job: made.Job, Result: made.Result, Local: realPath(text), SHA256: f.sha256}, nil
 	}
 
 	t.ID, err = c.findStudy(ctx, c.export.Client, text)
@@ -172,7 +179,7 @@ func (c *crateExport) findTarget(ctx context.Context, text string) (t reproduce.
 	return t, err
 }
 
-func (c *crateExport) usualName(targets []reproduce.Target) string {
+func (c *crateExport) usualName(targets []crate.Target) string {
 	first := targets[0]
 	switch {
 	case len(targets) > 1:
@@ -184,10 +191,7 @@ func (c *crateExport) usualName(targets []reproduce.Target) string {
 }
 
 func (c *crateExport) list(ctx context.Context) error {
-	files, err := c.export.List()
-	if err != nil {
-		return err
-	}
+	files := c.export.List()
 	review, err := c.export.Preview(ctx)
 	if err := c.sayReview(ctx, review, err); err != nil {
 		return err
@@ -195,9 +199,9 @@ func (c *crateExport) list(ctx context.Context) error {
 
 	if c.output == jsonFormat {
 		return c.printJSON(struct {
-			Files []reproduce.ListedFile `json:"files"`
-			reproduce.ProjectReport
-			*reproduce.Review
+			Files []crate.ListedFile `json:"files"`
+			crate.ProjectReport
+			*crate.Review
 		}{files, c.export.Report, review})
 	}
 	for _, f := range files {

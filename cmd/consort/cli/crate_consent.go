@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/crate"
 	"consort/cmd/consort/cli/leaks"
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/reproduce"
 )
 
 // This file tells an author what a crate would reveal, and asks. "prov export" only tells, because scripts rely on it.
@@ -61,8 +61,10 @@ func (c *crateExport) mostLines() int {
 
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
-	c.sayList("These files remain in the crate; check that none of them should be excluded, because --without can "+
-		"miss a file that has moved or changed",
+	c.sayList("The crate contains these outputs, although the project does not have them any more, or never had them",
+		report.Missing, c.mostLines())
+	c.sayList("These files remain in the crate, but are gone from the project; check that none of them should be "+
+		"excluded, because --without can miss a file that has moved and changed",
 		report.Staying, c.mostLines())
 	c.sayList("Consort cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
 	c.sayList("Sites cannot tell whether an empty file was read, so the crate shows the names of these empty files", report.Empty, c.mostLines())
@@ -77,7 +79,7 @@ func (c *crateExport) sayDoubts() {
 }
 
 // sayReview takes the results of a review. Only "consort crate" stops if its own check fails.
-func (c *crateExport) sayReview(ctx context.Context, review *reproduce.Review, problem error) error {
+func (c *crateExport) sayReview(ctx context.Context, review *crate.Review, problem error) error {
 	if review != nil {
 		c.sayLeaks(review.Leaks, c.mostLines())
 		c.sayList("Warning: the crate cannot run as it is", review.Obstacles, c.mostLines())
@@ -90,7 +92,7 @@ func (c *crateExport) sayReview(ctx context.Context, review *reproduce.Review, p
 	return problem
 }
 
-func (a *App) sayLeaks(all []reproduce.Leak, most int) {
+func (a *App) sayLeaks(all []crate.Leak, most int) {
 	var secrets, excluded, others []string
 	homes := map[string][]string{}
 	for _, leak := range all {
@@ -117,26 +119,20 @@ func (a *App) sayLeaks(all []reproduce.Leak, most int) {
 }
 
 // confirm fails unless the author agrees to all that is in doubt.
-func (c *crateExport) confirm(ctx context.Context, review *reproduce.Review) error {
+func (c *crateExport) confirm(ctx context.Context, review *crate.Review) error {
 	if !c.isStrict {
 		return nil
 	}
 
-	hasSecrets := slices.ContainsFunc(review.Leaks, func(leak reproduce.Leak) bool { return leak.IsSecret })
-	if hasSecrets && !c.allowSecrets && !c.agrees(ctx, "Write the crate with these suspected secrets?") {
+	if review.HasSecrets() && !c.export.AllowSecrets && !c.agrees(ctx, "Write the crate with these suspected secrets?") {
 		return &advice{errors.New("the crate seems to contain secrets, so it was not written"),
 			"Leave a file out with --without PATH. If a script needs the secret, run it again with consort run " +
 				"--secret NAME.\nIf these are not secrets, add --allow-secrets."}
 	}
 
-	report := &c.export.Report
-	doubts := slices.Concat(report.Unknown, report.Empty, report.UnknownSteps, report.Named, report.Unmatched, report.OwnPackages, report.Copies)
-	mayBeExcluded := func(leak reproduce.Leak) bool { return !leak.IsSecret && !leak.IsHome() && c.export.Without != nil }
-	isListCut := len(report.Staying) > mostListed
-	hasDoubts := len(doubts) > 0 || isListCut || slices.ContainsFunc(review.Leaks, mayBeExcluded)
-	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
+	if c.export.HasDoubts(review) && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or confirm with --yes."
-		if len(report.Named) > 0 {
+		if len(c.export.Report.Named) > 0 {
 			text += " An older job has signed the names of all its files. To hide those names, ask the operator " +
 				"to upgrade the server and its feature level, and then run that step again."
 		}
@@ -152,9 +148,9 @@ func (a *App) searchWhileWriting(name string, to io.Writer, write func(io.Writer
 	defer r.Close()
 
 	findings, err := a.newScanner().Scan(name, io.TeeReader(r, to))
-	var all []reproduce.Leak
+	var all []crate.Leak
 	for _, f := range findings {
-		all = append(all, reproduce.NewLeak(name, f))
+		all = append(all, crate.NewLeak(name, f))
 	}
 	a.sayLeaks(all, len(all))
 	return err

@@ -46,7 +46,7 @@ func makePaper(u *user) {
 		cd ..; ` + commitAll + `cd scripts; export ADS_TOKEN=` + plantedVariable + `
 		consort run --secret ADS_TOKEN clean.sh; consort run one.sh; consort run two.sh`)
 	u.ok(in+crateOf+"figures/*.txt", "3 steps with 3 jobs", "7 files of the project that no job has read",
-		"run once: consort reproduce", "needs the secret ADS_TOKEN", "Set that environment variable", "!seems to contain")
+		"run once: consort reproduce", "needs the secret ADS_TOKEN", "!Set that environment variable", "!seems to contain")
 }
 
 // crateBytes returns the user's crate as it is, followed by all its files.
@@ -200,22 +200,79 @@ func filesAsTheAuthorKnowsThem(u *user) {
 		echo edited >>res/list*; consort run sh -c 'cat -n res/fig1 >fig'; `+crateOf+"fig res/fig2 --without res/list*", "(add with --with): out/Alcor")
 	wantNotInCrate(u, "Maia")
 
-	u.want(1, in+`consort run --name two --each n=1,2 -d grid sh -c 'echo 1234$0 >c' {n}; rm grid/2/c; `+
-		crateOf+"sweep:two --without 'grid/*/c'", "the same name or content as a file excluded", "not confirmed")
-	u.want(1, in+"mkdir hush; mv grid/1/c hush/d; "+crateOf+"sweep:two --without hush", "the same name or content as a file excluded")
-	u.want(1, in+"mv hush/d hush/c; echo edited >>hush/c; "+crateOf+"sweep:two --without hush", "the same name or content as a file excluded")
-	u.want(1, in+"rm hush/c; "+crateOf+"sweep:two --without 'grid/*/c'", "the same name or content as a file excluded")
-	u.want(1, in+"mv raw hush; "+crateOf+"out/fig --without hush", "folder/raw")
+	// The record has the path of a file that was removed or edited, and its content shows where it has moved.
+	u.ok(in+`consort run --name two --each n=1,2 -d grid sh -c 'echo Mi""ntaka$0 >c' {n}; rm grid/2/c; echo edited >>grid/1/c; `+
+		crateOf+"sweep:two --without 'grid/*/c'", "2 files that the author has excluded")
+	wantNotInCrate(u, "Mintaka")
+	u.ok(in+"mkdir hush; echo Mintaka1 >hush/d; "+crateOf+"sweep:two --without hush --without grid/2", "2 files that the author has excluded")
+	wantNotInCrate(u, "Mintaka")
+	u.want(1, in+"mv grid/1/c hush; rm hush/d; "+crateOf+"sweep:two --without hush --without grid/2", "moved and changed:\n  grid/1/c\n", "not confirmed")
+	u.ok(in+"mv raw hush; "+crateOf+"out/fig --without hush", "(--without): raw", "may not run")
 
 	in = enter("nested")
 	u.ok(in + `mkdir ~/disk; ln -s ~/disk link; consort run -d runs/hush sh -c 'echo Alhe""na >a; echo Sha""ula >b; echo 1 >c; echo 2 >f'
 		mv runs/hush/f .; mv runs/hush/b link; rm runs/hush/c`)
-	u.ok(in+crateOf+"f --without hush --without link", "moved or changed:\n  c\n  f\n")
+	u.ok(in+crateOf+"f --without hush", "(--without): runs/hush/a, runs/hush/b, runs/hush/c\n")
+	wantNotInCrate(u, "Alhena", "Shaula", "hush")
+
+	// Another machine has no record, so only the contents of a, b and f tell where they are.
+	const elsewhere = "XDG_CONFIG_HOME=~/other " + crateOf
+	u.want(1, in+elsewhere+"f --without hush --without link", "(--without): a, b\n", "moved and changed:\n  c\n", "not confirmed")
+	u.ok(in + elsewhere + "f --without hush --without link --without c")
 	wantNotInCrate(u, "Alhena", "Shaula")
-	u.want(1, in+"consort run sh -c 'seq 50 | split -l1'; "+crateOf+"xaa --without xab", "and 9 more", "not confirmed")
+
 	u.want(3, in+"consort sweep table stars >t.csv; consort sweep table two -o json >t.json; consort run sh -c 'wc t.* >sum'; "+
 		crateOf+"sum; "+runCrate, "t.csv is a saved table of the sweep stars", "t.json is a saved table")
 	u.ok(in+"consort run --name tt --each t=@t.csv sort -o sorted {t}; "+crateOf+"sweep:tt", "t.csv is a saved table")
+}
+
+func TestCrateOfUnseenOutputs(t *testing.T) {
+	u := atDev(t)
+	in := enter("cookies")
+	u.ok(in+`echo 'echo Sad""r$RANDOM$RANDOM >.cookies; echo Ke""id >.index; echo 12345 | tee .cache >draft; echo Wa""sat >notes' >get.sh
+		echo 'cat -n .index >fig' >plot.sh; consort run --fetch .index get.sh`, "Not downloaded", ".cookies")
+	u.ok(in + "consort run --with .index plot.sh; rm draft; echo redacted >notes")
+
+	const missing = "any more, or never had them:\n"
+	u.ok(in+crateOf+"fig", "never downloaded (add with --with): .cache, .cookies\n", missing+"  draft\n  notes\n")
+	wantNotInCrate(u, "Sadr")
+	u.ok(in+runCrate, "fig: identical", ".cookies: not compared", "leaves out this hidden file", "!different")
+
+	u.ok(in+crateOf+"fig --with .cookies --dry-run", "1-get/.cookies", "1-get/.index", "!1-get/.cache", missing+"  .cookies\n")
+	u.ok(in+export+"fig --dry-run", "1-get/.cookies", "!never")
+
+	// A later step reads a hidden output through the server.
+	in = enter("passed")
+	job := u.ok(in + submitStep + "sh -c 'seq 9 >.state; seq 8 >.other'")
+	u.ok(in + "consort job wait " + job + "; consort run sh -c 'cat -n $0 >fig' consort:" + job + "/files/.state")
+	u.ok(in+crateOf+"fig; "+runCrate, "(add with --with): .other\n", missing+"  .state\n", "fig: identical")
+}
+
+func TestCrateOfOutputsWithSecrets(t *testing.T) {
+	u := atDev(t)
+	in := enter("login")
+	u.ok(in + `echo 'echo "login ada $PW ok" >query.log; echo "{\"who\": \"$PW\"}" >values.json; echo figure >fig' >a.sh
+		PW=qZxaaLmNwPbT consort run --secret PW a.sh`)
+
+	for _, shell := range []string{"", "PW=another-value ", "PW=qZxaaLmNwPbT "} {
+		u.ok(in+shell+crateOf+"fig --quiet --with query.log", "(add with --allow-secrets): query.log, values.json\n", "!Set that environment")
+		wantNotInCrate(u, "qZxaaLmNwPbT", "searched")
+	}
+	u.ok(in+"PW=readers-own "+runCrate+" --secret PW || true", "fig: identical")
+
+	const found = "query.log: the value of the secret PW"
+	u.ok(in+crateOf+"fig --allow-secrets", found, "!Left out: 2 files with")
+	if all, _ := crateBytes(u); !strings.Contains(all, "login ada qZxaaLmNwPbT") {
+		t.Error("with --allow-secrets, the crate lacks query.log")
+	}
+	u.want(1, in+crateOf+"query.log --yes", found, "was not written")
+	u.ok(in+export+"fig", found)
+
+	// The file must not come back as the input of a later step.
+	u.ok(in+"consort run sh -c 'wc -l <query.log >count'; "+crateOf+"count", "may not run without them: query.log")
+	wantNotInCrate(u, "qZxaaLmNwPbT")
+
+	u.ok(in+"PW=short consort run --secret PW sh -c 'echo 1 >one'; "+crateOf+"one", "Set that environment variable")
 }
 
 func TestCrateAfterExpiry(t *testing.T) {

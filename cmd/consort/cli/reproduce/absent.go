@@ -60,7 +60,7 @@ func (r *Run) findAbsent(ref string) absentFiles {
 
 func isNamedBy(source *rocrate.Source, stored string) bool {
 	name := []byte(path.Base(stored))
-	return isInCommand(source.Definition, stored) || slices.ContainsFunc(source.Files, func(f definition.File) bool {
+	return IsInCommand(source.Definition, stored) || slices.ContainsFunc(source.Files, func(f definition.File) bool {
 		return strings.HasPrefix(f.Path, definition.SourceDir) && bytes.Contains(f.Data, name)
 	})
 }
@@ -71,19 +71,19 @@ func (a *absentFiles) mayLack(f *userapi.GroupFile) bool {
 	return (f.Maybe || isWithheld) && !a.isNamed[f.Path]
 }
 
-// isDirectoryOfRow reports whether an input of a script is an uploaded directory. Its list begins with its own name.
-func isDirectoryOfRow(in *userapi.RecordInput) bool {
+// IsDirectoryOfRow reports whether an input of a script is an uploaded directory. Its list begins with its own name.
+func IsDirectoryOfRow(in *userapi.RecordInput) bool {
 	return in.From == nil && len(in.Files) > 1 && filelist.IsFolder(in.Files[1].Path)
 }
 
 // mayLackMembers reports whether a row is tried with a part of an input.
 func (a *absentFiles) mayLackMembers(in *userapi.RecordInput) bool {
-	return a.isWithheld[""] && isDirectoryOfRow(in)
+	return a.isWithheld[""] && IsDirectoryOfRow(in)
 }
 
 // unlisted returns the files that a job may have read, although its record does not have them.
 func (a *absentFiles) unlisted(j *userapi.JobRecord) []string {
-	if knowsReads(j) {
+	if KnowsReads(j) {
 		return a.concealed
 	}
 	return slices.Concat(a.concealed, a.listed)
@@ -122,4 +122,11 @@ func (r *Run) runWithout(step *Step, j *row, stored string) {
 	if len(j.lacks) < mostNamed {
 		j.lacks = append(j.lacks, name)
 	}
+}
+
+// IsInCommand reports whether the command line names a file.
+func IsInCommand(d *definition.Definition, stored string) bool {
+	name := script.ResultPath(d.Script.Directory, stored)
+	isArgument := slices.ContainsFunc(d.Run.Texts(), func(word string) bool { return path.Clean(word) == name })
+	return isArgument || d.Script.Named[stored] != ""
 }

@@ -16,8 +16,8 @@ import (
 
 type table = map[string]any
 
-// whatOfSite returns what a script has used of its owner's site, apart from the choice of nodes.
-func whatOfSite(d *definition.Definition) string {
+// WhatOfSite returns what a script has used of its owner's site, apart from the choice of nodes.
+func WhatOfSite(d *definition.Definition) string {
 	s := d.OwnSite()
 	if s.InPlace != nil {
 		return s.InPlace.Directory

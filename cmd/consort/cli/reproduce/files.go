@@ -1,7 +1,5 @@
-// Package reproduce writes the crate of a study, and runs such a crate again.
+// Package reproduce runs the crate of a study again. Package crate writes it.
 //
-//	export*.go     what goes into a crate, and from where; Export.Prepare has the order
-//	table.go       its tables
 //	plan.go        which jobs of a crate can run, and at which sites
 //	definition.go  a code of the crate as a script of the user
 //	source.go      the record of that script's source
@@ -23,17 +21,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"consort/shared/filelist"
 	"consort/shared/rocrate"
-	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -91,22 +86,28 @@ func copyFrom(to io.Writer, open func() (io.ReadCloser, error)) error {
 	return err
 }
 
-// temporary is a file that Close removes.
-type temporary struct {
+// Temporary is a file that Close removes.
+type Temporary struct {
 	*os.File
 	userapi.RecordFile
 }
 
-func (t *temporary) Close() error { return errors.Join(t.File.Close(), os.Remove(t.Name())) }
+// Close also removes the file.
+func (t *Temporary) Close() error { return errors.Join(t.File.Close(), os.Remove(t.Name())) }
 
-func (t *temporary) reader() *io.SectionReader { return io.NewSectionReader(t, 0, t.Size) }
+// Reader reads the file from its start.
+func (t *Temporary) Reader() *io.SectionReader { return io.NewSectionReader(t, 0, t.Size) }
 
-func (f *Files) write(fill func(io.Writer) error) (*temporary, error) {
+// Path returns where a content is, or "".
+func (f *Files) Path(sha string) string { return f.paths[sha] }
+
+// Write fills a temporary file. The caller calls Close.
+func (f *Files) Write(fill func(io.Writer) error) (*Temporary, error) {
 	file, err := os.CreateTemp(f.dir, "")
 	if err != nil {
 		return nil, err
 	}
-	t, sum := &temporary{File: file}, sha256.New()
+	t, sum := &Temporary{File: file}, sha256.New()
 	if err = fill(io.MultiWriter(file, sum)); err == nil {
 		t.Size, err = file.Seek(0, io.SeekCurrent)
 	}
@@ -117,9 +118,9 @@ func (f *Files) write(fill func(io.Writer) error) (*temporary, error) {
 	return t, nil
 }
 
-// keep is write for a file that is needed later.
-func (f *Files) keep(fill func(io.Writer) error) (userapi.RecordFile, error) {
-	t, err := f.write(fill)
+// Keep is Write for a file that is needed later.
+func (f *Files) Keep(fill func(io.Writer) error) (userapi.RecordFile, error) {
+	t, err := f.Write(fill)
 	if err != nil {
 		return userapi.RecordFile{}, err
 	}
@@ -127,38 +128,9 @@ func (f *Files) keep(fill func(io.Writer) error) (userapi.RecordFile, error) {
 	return t.RecordFile, t.File.Close()
 }
 
-// download fetches an input as anybody could, because the coordinators never had it.
-func (f *Files) download(ctx context.Context, in *userapi.RecordInput) (*temporary, error) {
-	const slowest = 10_000 // bytes per second
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(60+in.Size/slowest)*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, siteapi.FetchURL(in.URL, "", ""), nil)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Accept-Encoding", "identity")
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s", in.URL, resp.Status)
-	}
-	t, err := f.write(func(to io.Writer) error {
-		_, err := io.Copy(to, io.LimitReader(resp.Body, in.Size+1))
-		return err
-	})
-	if err == nil && t.SHA256 != in.SHA256 {
-		t.Close()
-		return nil, fmt.Errorf("the file at %s now differs from what the job downloaded", in.URL)
-	}
-	return t, err
-}
-
-// readStudy calls use with the records of a study at the server.
-func (f *Files) readStudy(ctx context.Context, c *userapi.Client, q userapi.StudyQuery, use func(*rocrate.Study) error) error {
-	lines, err := f.write(func(io.Writer) error { return nil })
+// ReadStudy calls use with the records of a study at the server.
+func (f *Files) ReadStudy(ctx context.Context, c *userapi.Client, q userapi.StudyQuery, use func(*rocrate.Study) error) error {
+	lines, err := f.Write(func(io.Writer) error { return nil })
 	if err != nil {
 		return err
 	}
@@ -173,8 +145,8 @@ func (f *Files) readStudy(ctx context.Context, c *userapi.Client, q userapi.Stud
 	return use(s)
 }
 
-// readFiles calls use for each file, which must read all of it.
-func readFiles(ctx context.Context, c *userapi.Client, files []userapi.StudyFile, use func(int, io.Reader) error) error {
+// ReadFiles calls use for each file, which must read all of it.
+func ReadFiles(ctx context.Context, c *userapi.Client, files []userapi.StudyFile, use func(int, io.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	r, w := io.Pipe()
 	var fetching sync.WaitGroup
@@ -196,14 +168,15 @@ func readFiles(ctx context.Context, c *userapi.Client, files []userapi.StudyFile
 	return err
 }
 
-// tally counts things by a reason, and keeps one example of each.
-type tally struct {
+// Tally counts things by a reason, and keeps one example of each.
+type Tally struct {
 	reasons  []string
 	counts   map[string]int
 	examples map[string]string
 }
 
-func (t *tally) add(reason, example string) {
+// Add counts one thing.
+func (t *Tally) Add(reason, example string) {
 	const most = 30
 	if t.counts == nil {
 		t.counts, t.examples = map[string]int{}, map[string]string{}
@@ -216,7 +189,8 @@ func (t *tally) add(reason, example string) {
 	}
 }
 
-func (t *tally) lines() (all []string) {
+// Lines returns one for each reason.
+func (t *Tally) Lines() (all []string) {
 	for _, reason := range t.reasons {
 		line := strings.TrimSuffix(reason+": "+t.examples[reason], ": ")
 		if more := t.counts[reason] - 1; more > 0 {
@@ -226,3 +200,6 @@ func (t *tally) lines() (all []string) {
 	}
 	return all
 }
+
+// set has names or contents of files.
+type set map[string]bool

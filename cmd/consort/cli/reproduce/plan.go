@@ -46,12 +46,12 @@ type Run struct {
 	Secrets   map[string]string // the reader's own, by the names of their variables
 	Tolerance float64           // see samedata.Options
 
-	ShowsFiles bool // titles say fit.py; programs rely on the titles of the crate
+	ShowsFiles bool            // titles say fit.py; programs rely on the titles of the crate
+	Promised   map[string]bool // contents that a Plan takes as present
 
 	Steps []*Step
 
 	since    [2]time.Time // see samedata.Options
-	promised set          // contents that a Plan takes as present
 	codes    map[string]*code
 	willRun  map[string]bool // by job
 	willMake map[string]bool // by SHA-256
@@ -90,7 +90,7 @@ type Step struct {
 	Notes     []string `json:"notes,omitempty"` // above all, where jobs have not got the new results of earlier steps
 	Verdict
 
-	notes   tally
+	notes   Tally
 	isNoted map[[2]string]bool
 }
 
@@ -113,7 +113,7 @@ func (r *Run) Plan(ctx context.Context) error {
 }
 
 func (r *Run) has(sha string) bool {
-	return r.Crate.Has(sha) || r.Files.paths[sha] != "" || r.promised[sha]
+	return r.Crate.Has(sha) || r.Files.paths[sha] != "" || r.Promised[sha]
 }
 
 func (r *Run) newCode(ref string) *code {
@@ -121,7 +121,7 @@ func (r *Run) newCode(ref string) *code {
 	if source == nil {
 		return &code{obstacle: "the crate does not contain the source of " + name}
 	}
-	if used := whatOfSite(source.Definition); used != "" {
+	if used := WhatOfSite(source.Definition); used != "" {
 		return &code{obstacle: name + " used files or software that exist only at its owner's site (" + used + ")"}
 	}
 	for _, p := range source.Definition.Parameters {
@@ -242,7 +242,7 @@ func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error
 	about := &r.Crate.Steps[i]
 	step, sites := &Step{Title: r.title(about), Jobs: about.Jobs, Verdict: Verdict{Word: NotRun}}, map[string]bool{}
 	step.isNoted = map[[2]string]bool{}
-	var obstacles tally
+	var obstacles Tally
 	var made []string
 	for j, err := range r.Crate.Jobs(i) {
 		if err != nil {
@@ -259,7 +259,7 @@ func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error
 			}
 		}
 		if choice.whyNone != "" {
-			obstacles.add(choice.whyNone, rowText(about, j))
+			obstacles.Add(choice.whyNone, rowText(about, j))
 			continue
 		}
 		r.willRun[j.ID], step.Planned = true, step.Planned+1
@@ -275,7 +275,7 @@ func (r *Run) planStep(ctx context.Context, i int, sample map[string]bool) error
 			r.willMake[sha] = true
 		}
 	}
-	step.Sites, step.Obstacles, r.Steps = slices.Sorted(maps.Keys(sites)), obstacles.lines(), append(r.Steps, step)
+	step.Sites, step.Obstacles, r.Steps = slices.Sorted(maps.Keys(sites)), obstacles.Lines(), append(r.Steps, step)
 	return nil
 }
 

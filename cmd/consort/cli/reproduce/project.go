@@ -64,8 +64,8 @@ func isSameSource(a, b userapi.GroupFile) bool {
 	return a.Job == b.Job && a.SHA256 == b.SHA256 && a.Replaced == b.Replaced
 }
 
-// knowsReads reports whether a record names all files of its project that the job can have read.
-func knowsReads(j *userapi.JobRecord) bool { return j.Project != nil && !j.Project.Partial }
+// KnowsReads reports whether a record names all files of its project that the job can have read.
+func KnowsReads(j *userapi.JobRecord) bool { return j.Project != nil && !j.Project.Partial }
 
 // addMakers adds the jobs whose outputs are in some groups.
 func addMakers(jobs map[string]bool, groups []*userapi.FileGroup) {
@@ -283,6 +283,6 @@ func (s *Step) note(reason, file string) {
 		return
 	}
 	s.isNoted[key] = true
-	s.notes.add(reason, file)
-	s.Notes = s.notes.lines()
+	s.notes.Add(reason, file)
+	s.Notes = s.notes.Lines()
 }

@@ -37,7 +37,7 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 	}
 
 	r.separateSteps()
-	var renamed tally
+	var renamed Tally
 	const why = "Saved under another name, because the original name is already in use or is that of a hidden file"
 	d := &delivery.Delivery{Job: notInName.ReplaceAllString(r.last[0].Job, "_"), Dir: dir, Policy: delivery.Avoid, IsPlain: true}
 	for _, f := range r.last {
@@ -46,7 +46,7 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 			return 0, fmt.Errorf("%q is not a valid file name", f.place)
 		}
 		if name != path.Clean(f.place) {
-			renamed.add(why, name)
+			renamed.Add(why, name)
 		}
 		d.Files = append(d.Files, &delivery.File{Path: name, SHA256: f.SHA256, Size: f.Size, Source: f.StudyFile})
 	}
@@ -54,9 +54,9 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 
 	report, err := d.Run(ctx)
 	for _, local := range report.Paths[delivery.BesideEdited] {
-		renamed.add(why, strings.TrimPrefix(local, dir+string(filepath.Separator)))
+		renamed.Add(why, strings.TrimPrefix(local, dir+string(filepath.Separator)))
 	}
-	for _, line := range renamed.lines() {
+	for _, line := range renamed.Lines() {
 		r.Notef("%s", line)
 	}
 	return len(r.last), err
@@ -68,7 +68,7 @@ func (r *Run) stage(ctx context.Context, staging string, files []*delivery.File)
 	for _, f := range files {
 		asked = append(asked, f.Source.(userapi.StudyFile))
 	}
-	return readFiles(ctx, r.Client, asked, func(i int, from io.Reader) error {
+	return ReadFiles(ctx, r.Client, asked, func(i int, from io.Reader) error {
 		staged, err := os.Create(filepath.Join(staging, files[i].Staged))
 		if err != nil {
 			return err

@@ -182,7 +182,7 @@ func (r *Run) newTable(in *userapi.RecordInput) (filelist.Entry, error) {
 		return filelist.Entry{}, err
 	}
 	defer old.Close()
-	f, err := r.Files.keep(func(to io.Writer) error {
+	f, err := r.Files.Keep(func(to io.Writer) error {
 		return study.EditTable(to, io.NewSectionReader(old, 0, in.Size), func(row study.Row) error {
 			for _, cell := range r.returned[row.Cell("job")] {
 				if row.ColumnOf(cell) == "" {
@@ -236,7 +236,7 @@ func (r *Run) addRow(s *submission, d *definition.Definition, j *row) error {
 }
 
 // submit starts the sweep of a group, or what it lacks. It removes the rows that cannot get their inputs.
-func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally) error {
+func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *Tally) error {
 	first := g.rows[0].JobRecord
 	project, settings := *r.codes[first.Code].project, r.request(first).Settings
 	if settings.Sites = step.Sites; g.columns[definition.ResourcePrefix] {
@@ -257,7 +257,7 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *tally
 	g.rows = slices.DeleteFunc(g.rows, func(j *row) bool {
 		err := r.addRow(s, project.Bundle.Definition, j)
 		if err != nil {
-			obstacles.add(err.Error(), j.Row)
+			obstacles.Add(err.Error(), j.Row)
 		}
 		return err != nil
 	})
@@ -340,14 +340,14 @@ func (r *Run) open(sha string) (filelist.File, error) {
 	if f, err := r.Crate.ReadInPlace(sha); f != nil || err != nil {
 		return f, err
 	}
-	return r.Files.write(func(to io.Writer) error {
+	return r.Files.Write(func(to io.Writer) error {
 		return copyFrom(to, func() (io.ReadCloser, error) { return r.Crate.Read(sha) })
 	})
 }
 
 // fetch downloads a new result.
-func (r *Run) fetch(ctx context.Context, f userapi.StudyFile) (*temporary, error) {
-	got, err := r.Files.write(func(to io.Writer) error { return r.Client.ReadStudyFiles(ctx, []userapi.StudyFile{f}, to) })
+func (r *Run) fetch(ctx context.Context, f userapi.StudyFile) (*Temporary, error) {
+	got, err := r.Files.Write(func(to io.Writer) error { return r.Client.ReadStudyFiles(ctx, []userapi.StudyFile{f}, to) })
 	if err == nil && got.SHA256 != f.SHA256 {
 		got.Close()
 		return nil, fmt.Errorf("a result of job %s was damaged during the download", f.Job)
@@ -359,11 +359,11 @@ func (r *Run) fetch(ctx context.Context, f userapi.StudyFile) (*temporary, error
 func (r *Run) RunStep(ctx context.Context, i int) error {
 	step := r.Steps[i]
 	groups, err := r.groups(i)
-	var obstacles tally
+	var obstacles Tally
 	for n := 0; n < len(groups) && err == nil; n++ {
 		err = r.submit(ctx, step, groups[n], &obstacles)
 	}
-	step.Obstacles = append(step.Obstacles, obstacles.lines()...)
+	step.Obstacles = append(step.Obstacles, obstacles.Lines()...)
 	for _, g := range groups {
 		if err == nil && len(g.rows) > 0 {
 			if err = r.Server.Wait(ctx, g.name); err == nil {

@@ -117,12 +117,12 @@ func (v *Verdict) addCompleted(old *row, j *userapi.JobRecord, files []FileVerdi
 }
 
 // addFailed is for a job that fails now. If the crate lacks files of the original, that says nothing about its results.
-func (r *Run) addFailed(step int, old *row, why string, obstacles *tally) {
+func (r *Run) addFailed(step int, old *row, why string, obstacles *Tally) {
 	v := &r.Steps[step].Verdict
 	word := Failed
 	reason := cmp.Or(rowText(&r.Crate.Steps[step], old.JobRecord), "the job") + " has failed: " + why
 	if len(old.lacks) > 0 {
-		obstacles.add(old.lacksText(), reason)
+		obstacles.Add(old.lacksText(), reason)
 		word = NotRun
 		reason = old.lacksText() + ": " + reason
 	} else {
@@ -158,7 +158,7 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 	for _, old := range g.rows {
 		left[old.name] = old
 	}
-	err := r.Files.readStudy(ctx, r.Client, userapi.StudyOf(definition.SweepScheme+g.name), func(s *rocrate.Study) error {
+	err := r.Files.ReadStudy(ctx, r.Client, userapi.StudyOf(definition.SweepScheme+g.name), func(s *rocrate.Study) error {
 		for j, err := range s.Jobs(len(s.Steps) - 1) {
 			if err != nil {
 				return err
@@ -182,7 +182,7 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 		return err
 	}
 
-	var obstacles tally
+	var obstacles Tally
 	for failed, err := range r.Client.SweepRows(ctx, g.name, []string{"phase!=" + string(uws.Completed)}) {
 		if old := left[failed.Name]; err != nil {
 			return err
@@ -191,7 +191,7 @@ func (r *Run) judge(ctx context.Context, step int, g *group) error {
 			r.addFailed(step, old, fmt.Sprintf("%s; see: consort sweep logs %s %s", failed.Reason, g.name, failed.Name), &obstacles)
 		}
 	}
-	r.Steps[step].Obstacles = append(r.Steps[step].Obstacles, obstacles.lines()...)
+	r.Steps[step].Obstacles = append(r.Steps[step].Obstacles, obstacles.Lines()...)
 	if len(left) > 0 {
 		return fmt.Errorf("rows of the sweep %s were aborted, held or deleted, so their results cannot be compared", g.name)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/samedata"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -143,6 +144,8 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		case j.Expired || b.SHA256 == "":
 			f = f.with(Different, "the bytes differ; the data are not compared, because the server does not have "+
 				"the new file (use another --name to run again)")
+		case !r.has(a.SHA256) && project.IsHiddenOutput(script.ResultPath("", a.Path)): // such as a cache, which the author has never seen
+			f = f.with(NotCompared, "the bytes differ, but the crate leaves out this hidden file")
 		case !r.has(a.SHA256):
 			f = f.with(Different, "the bytes differ; the data are not compared, because the crate has only the "+
 				"file's SHA-256 (supply the original with --input)")
@@ -183,7 +186,7 @@ func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.
 		Tolerance: r.Tolerance, Name: f.Name,
 		Ran: [2]samedata.Period{{Start: old.Started, End: old.Ended}, {Start: j.Started, End: j.Ended}}, Since: r.since,
 	}
-	result, err := options.Compare(ctx, io.NewSectionReader(a, 0, f.recorded.Size), b.reader())
+	result, err := options.Compare(ctx, io.NewSectionReader(a, 0, f.recorded.Size), b.Reader())
 	if err != nil {
 		return err
 	}

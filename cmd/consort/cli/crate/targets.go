@@ -1,4 +1,4 @@
-package reproduce
+package crate
 
 import (
 	"errors"
@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"consort/shared/definition"
 	"consort/shared/prov"
 	"consort/shared/rocrate"
 	"consort/shared/study"
@@ -46,22 +45,9 @@ func studyIDs(targets []Target) (all []string, _ error) {
 	return all, nil
 }
 
-// findSubjects sets the subjects of the study.
-func (e *Export) findSubjects(targets []Target) error {
-	found := map[Target]rocrate.Subject{}
-	for step, about := range e.study.Steps {
-		for j, err := range e.study.Jobs(step) {
-			if err != nil {
-				return err
-			}
-			for _, t := range targets {
-				if t.Job == j.ID || t.ID == definition.SweepScheme+about.ID {
-					found[t] = t.subjectIn(step, j)
-				}
-			}
-		}
-	}
-
+// setSubjects gets what the study has for each target.
+func (e *Export) setSubjects(targets []Target, found map[Target]rocrate.Subject) error {
+	e.subjects = map[rocrate.Subject]string{}
 	for _, t := range targets {
 		subject, isFound := found[t]
 		if !isFound && len(targets) > 1 {
@@ -70,6 +56,7 @@ func (e *Export) findSubjects(targets []Target) error {
 		}
 		if isFound && !slices.Contains(e.study.Subjects, subject) {
 			e.study.Subjects = append(e.study.Subjects, subject)
+			e.subjects[subject] = t.Local
 		}
 	}
 	return nil

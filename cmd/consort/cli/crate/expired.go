@@ -1,4 +1,4 @@
-package reproduce
+package crate
 
 import (
 	"bufio"
@@ -7,45 +7,46 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 
-	"consort/shared/rocrate"
 	"consort/shared/study"
 )
 
 // search looks on this machine for files that the server no longer has. It takes a file only by its SHA-256, and reads
 // only files of a wanted size.
 type search struct {
-	files  *Files
-	wanted map[int64]set     // SHA-256 by size
-	found  map[string]string // paths by SHA-256
+	*Export
+	wanted map[int64]set // SHA-256 by size
 }
 
-// recoverExpired takes the files in e.expired from the project and from git.
+// recoverExpired takes the expired files from the project and from git.
 func (e *Export) recoverExpired(ctx context.Context) error {
-	s := &search{files: e.Files, wanted: map[int64]set{}, found: map[string]string{}}
-	for sha, item := range e.expired {
-		if s.wanted[item.Size] == nil {
-			s.wanted[item.Size] = set{}
+	lost := e.settle()
+	e.recovered = map[string]string{}
+	s := &search{Export: e, wanted: map[int64]set{}}
+	for _, en := range lost {
+		if s.wanted[en.Size] == nil {
+			s.wanted[en.Size] = set{}
 		}
-		s.wanted[item.Size][sha] = true
+		s.wanted[en.Size][en.SHA256] = true
 	}
 
-	repositories := s.inProject(ctx, e.Project, e.expired)
-	inProject := len(s.found)
+	repositories := s.onDisk(ctx, lost)
+	inProject := len(e.recovered)
 	for _, dir := range repositories {
 		if err := s.inGit(ctx, dir); err != nil && ctx.Err() == nil {
 			e.Warnf("Warning: cannot search the git repository %s for expired files: %v", dir, err)
 		}
 	}
 
-	e.recovered = s.found
-	if len(s.found) > 0 {
+	if len(e.recovered) > 0 {
 		e.Notef("Found %d of %s by their checksums: %d in the project, and %d in git.",
-			len(s.found), study.Count(len(e.expired), "expired file"), inProject, len(s.found)-inProject)
+			len(e.recovered), study.Count(len(lost), "expired file"), inProject, len(e.recovered)-inProject)
+	}
+	for _, en := range e.settle() {
+		e.leftOut.Add(expired, en.Name)
 	}
 	return ctx.Err()
 }
@@ -56,7 +57,7 @@ func (s *search) take(path, sha string, size int64) bool {
 		return false
 	}
 
-	s.found[sha] = path
+	s.recovered[sha] = path
 	delete(s.wanted[size], sha)
 	if len(s.wanted[size]) == 0 {
 		delete(s.wanted, size)
@@ -64,31 +65,28 @@ func (s *search) take(path, sha string, size int64) bool {
 	return true
 }
 
-func (s *search) tryFile(path string) {
-	info, err := os.Stat(path)
-	if err != nil || !info.Mode().IsRegular() || s.wanted[info.Size()] == nil {
-		return
-	}
-	if sha, err := hashOfFile(path); err == nil {
-		s.take(path, sha, info.Size())
-	}
+func (s *search) tryFile(ctx context.Context, path string) {
+	sha, size := s.hashIf(ctx, path, func(size int64) bool { return s.wanted[size] != nil })
+	s.take(path, sha, size)
 }
 
-// inProject tries the original paths first, which can lead through links. Its walk also finds renamed files, backups,
+// onDisk tries the original paths first, which can lead through links. Its walk also finds renamed files, backups,
 // and the stores of Git LFS. It returns the repositories that it has seen.
-func (s *search) inProject(ctx context.Context, top string, expired map[string]rocrate.Item) (repositories []string) {
-	for _, item := range expired {
-		s.tryFile(filepath.Join(top, item.Name))
+func (s *search) onDisk(ctx context.Context, lost []*entry) (repositories []string) {
+	for _, en := range lost {
+		for _, p := range en.paths {
+			s.tryFile(ctx, s.local(p))
+		}
 	}
 
-	_ = filepath.WalkDir(top, func(path string, _ fs.DirEntry, _ error) error { // what stays missing is reported
+	_ = filepath.WalkDir(s.Project, func(path string, _ fs.DirEntry, _ error) error { // what stays missing is reported
 		switch {
 		case len(s.wanted) == 0 || ctx.Err() != nil:
 			return fs.SkipAll
 		case filepath.Base(path) == ".git":
 			repositories = append(repositories, filepath.Dir(path))
 		default:
-			s.tryFile(path)
+			s.tryFile(ctx, path)
 		}
 		return nil
 	})
@@ -143,7 +141,7 @@ func (s *search) tryBlob(blobs *bufio.Reader) error {
 		return err
 	}
 
-	blob, err := s.files.write(func(to io.Writer) error {
+	blob, err := s.Files.Write(func(to io.Writer) error {
 		if _, err := io.CopyN(to, blobs, size); err != nil {
 			return err
 		}

@@ -1,17 +1,19 @@
-package reproduce
+package crate
 
 import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/leaks"
+	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/config"
 	"consort/shared/definition"
-	"consort/shared/packages"
 	"consort/shared/rocrate"
 	"consort/shared/study"
 	"consort/shared/userkey"
@@ -37,6 +39,19 @@ func NewLeak(where string, f leaks.Finding) Leak {
 	return Leak{Finding: f, Where: study.WithoutKeys(where), Text: f.String(), IsSecret: f.IsSecret}
 }
 
+// HasSecrets reports whether the crate seems to contain one.
+func (r *Review) HasSecrets() bool {
+	return slices.ContainsFunc(r.Leaks, func(leak Leak) bool { return leak.IsSecret })
+}
+
+// HasDoubts reports whether the crate may publish more than its author expects.
+func (e *Export) HasDoubts(review *Review) bool {
+	r := &e.Report
+	doubts := slices.Concat(r.Unknown, r.Empty, r.UnknownSteps, r.Named, r.Unmatched, r.OwnPackages, r.Copies, r.Staying)
+	mayBeExcluded := func(leak Leak) bool { return !leak.IsSecret && !leak.IsHome() && e.Without != nil }
+	return len(doubts) > 0 || slices.ContainsFunc(review.Leaks, mayBeExcluded)
+}
+
 // Review opens the crate that Write has written into a file, as a reader would.
 func (e *Export) Review(ctx context.Context, file string) (*Review, error) {
 	return e.review(ctx, file, nil)
@@ -47,24 +62,25 @@ func (e *Export) Preview(ctx context.Context) (*Review, error) {
 	const mostOfFile, mostInAll = 10e6, 200e6
 
 	var size int64
+	var small []*entry
 	skipped := set{}
 	names := set{}
-	isSkipped := func(item rocrate.Item) bool {
-		isRemote := item.Stays || item.Input != nil && item.Input.URL != ""
-		isSmall := item.Size <= mostOfFile && size <= mostInAll
-		if item.Kind == rocrate.OfSource || isSmall && !isRemote && e.isSearched(item) {
-			size += item.Size
-			return false
+	for _, en := range e.chosen {
+		isRemote := en.Stays || en.Input != nil && en.Input.URL != ""
+		isSmall := en.Size <= mostOfFile && size <= mostInAll
+		if en.Kind == rocrate.OfSource || isSmall && !isRemote && en.isSearched() {
+			size += en.Size
+			small = append(small, en)
+			continue
 		}
 
-		skipped[item.SHA256] = true
-		if e.isSearched(item) {
-			names[item.Name] = true
+		skipped[en.SHA256] = true
+		if en.isSearched() {
+			names[en.shown()] = true
 		}
-		return true
 	}
 
-	crate, err := e.Files.write(func(to io.Writer) error { return e.write(ctx, e.study.NewWriter(to), isSkipped) })
+	crate, err := e.Files.Write(func(to io.Writer) error { return e.write(ctx, to, small) })
 	if err != nil {
 		return nil, err
 	}
@@ -72,14 +88,12 @@ func (e *Export) Preview(ctx context.Context) (*Review, error) {
 
 	sayNames(e.Warnf, "Remote files, files over "+config.Size(mostOfFile).Decimal()+", and everything beyond "+
 		"the first "+config.Size(mostInAll).Decimal()+" are searched for secrets only when the crate is "+
-		"written to a file", names)
+		"written to a file", names.sorted())
 	return e.review(ctx, crate.Name(), skipped)
 }
 
 // isSearched is false for the packages of channels, which are public already.
-func (e *Export) isSearched(item rocrate.Item) bool {
-	return item.Kind != rocrate.OfPackage || item.Package.Channel == packages.LocalChannel
-}
+func (en *entry) isSearched() bool { return en.Kind != rocrate.OfPackage || en.isOwnPackage() }
 
 func (e *Export) review(ctx context.Context, file string, skipped set) (*Review, error) {
 	crate, err := rocrate.Open(file)
@@ -97,7 +111,7 @@ func (e *Export) review(ctx context.Context, file string, skipped set) (*Review,
 		return found, fmt.Errorf("the crate is not consistent: %w", err)
 	}
 
-	trial := &Run{Crate: crate, Files: new(Files), As: definition.Reproduction{Key: userkey.Placeholder}, promised: skipped}
+	trial := &reproduce.Run{Crate: crate, Files: new(reproduce.Files), As: definition.Reproduction{Key: userkey.Placeholder}, Promised: skipped}
 	if err := trial.Plan(ctx); err != nil {
 		return found, err
 	}
@@ -106,32 +120,35 @@ func (e *Export) review(ctx context.Context, file string, skipped set) (*Review,
 			found.Obstacles = append(found.Obstacles, fmt.Sprintf("step %d, the %s: %s", i+1, step.Title, text))
 		}
 	}
-	for _, name := range e.ownPackages.sorted() {
+	contents := e.contents()
+	for _, name := range e.namesWhere(func(en *entry) bool { return en.isOwnPackage() && !contents[en.SHA256] }) {
 		found.Obstacles = append(found.Obstacles, "the package "+name+" is missing, and no channel has it; "+
 			"add --with "+name)
 	}
 	return found, nil
 }
 
-// prepareScanner tells the scanner what the study knows to be private.
-func (e *Export) prepareScanner() error {
-	variables := set{}
-	for _, p := range e.projects {
-		for _, name := range p.script.Secrets {
-			variables[name] = true
-			e.Scanner.Known["the value of the secret "+name] = os.Getenv(name)
-		}
-	}
+const valueOfSecret = "the value of the secret "
 
-	e.Scanner.Variables = variables.sorted()
+// prepareScanner tells the scanner what the study knows to be private. It also gets the secrets that sites have searched
+// for, because it looks into archives and into the outputs of later steps.
+func (e *Export) prepareScanner() {
+	e.Scanner.Variables = slices.Sorted(maps.Keys(e.unsearched))
 	for _, name := range e.Scanner.Variables {
-		if os.Getenv(name) == "" {
+		e.Scanner.Known[valueOfSecret+name] = os.Getenv(name)
+		if e.unsearched[name] && os.Getenv(name) == "" {
 			e.Warnf("Warning: a job used the secret %s. Set that environment variable, so that the results can be "+
 				"searched for its value.", name)
 		}
 	}
-	e.Scanner.Excludes = func(member string) bool { return e.patterns.excludes(member) || e.hasExcludedName(member) }
-	return nil
+
+	isExcluded := set{} // an archive has its own top directory, so the last part of a path is enough
+	for _, en := range e.entries {
+		if en.isExcluded() && en.SHA256 != "" {
+			isExcluded[path.Base(en.Name)] = true
+		}
+	}
+	e.Scanner.Excludes = func(member string) bool { return isExcluded[path.Base(member)] || e.patterns.excludes(named(member)) }
 }
 
 // searchLeaks reads every file of a crate. The records and the page repeat commands and names, so a value that was found
@@ -140,6 +157,9 @@ func (e *Export) searchLeaks(ctx context.Context, crate *rocrate.Archive) (all [
 	values := set{}
 	isDone := set{}
 	search := func(place, where string, isRecord bool) error {
+		if !crate.HasPlace(place) { // a preview has skipped it
+			return nil
+		}
 		f, err := crate.OpenPlace(place)
 		if err != nil {
 			return err
@@ -168,23 +188,30 @@ func (e *Export) searchLeaks(ctx context.Context, crate *rocrate.Archive) (all [
 		}
 	}
 
-	err := e.choose(func(item rocrate.Item, _ string) error {
-		key := path.Base(item.Name) + item.SHA256
-		if !crate.HasPlace(item.Place) || !e.isSearched(item) || isDone[key] {
-			return nil
+	for _, en := range e.chosen {
+		key := path.Base(en.Name) + en.SHA256
+		if !en.isSearched() || isDone[key] {
+			continue
 		}
-
 		isDone[key] = true
-		if item.Kind == rocrate.OfSource && !strings.HasPrefix(item.Path, definition.SourceDir) {
-			return search(item.Place, item.Place, item.Path == definition.MainFile)
-		}
-		return search(item.Place, item.Name, false)
-	})
 
-	for _, place := range crate.Documents() {
-		if err == nil {
-			err = search(place, place, true)
+		where := en.shown()
+		describesCode := en.Kind == rocrate.OfSource && !strings.HasPrefix(en.Path, definition.SourceDir)
+		if describesCode {
+			where = en.Place
+		}
+		if secret := e.secretIn[en.SHA256]; secret != "" {
+			all = append(all, NewLeak(where, leaks.Finding{What: valueOfSecret + secret, IsSecret: true}))
+		}
+		if err := search(en.Place, where, describesCode && en.Path == definition.MainFile); err != nil {
+			return all, err
 		}
 	}
-	return all, err
+
+	for _, place := range crate.Documents() {
+		if err := search(place, place, true); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
 }

@@ -1,4 +1,4 @@
-package reproduce
+package crate
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 			}
 		}
 	}
-	f, err := e.Files.write(func(to io.Writer) error {
+	f, err := e.Files.Write(func(to io.Writer) error {
 		_, err := e.Client.SweepTable(ctx, e.study.Steps[step].ID, userapi.TableQuery{Format: "ecsv"}, to)
 		return err
 	})
@@ -56,7 +56,7 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 		}
 		return nil
 	}
-	if err := study.EditTable(io.Discard, f.reader(), choose); err != nil {
+	if err := study.EditTable(io.Discard, f.Reader(), choose); err != nil {
 		return err
 	} else if hasKeys {
 		return e.writeRecordedTable(step, to, "has a column of keys")
@@ -68,12 +68,13 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 	} else if found < len(isUsed) {
 		return e.writeRecordedTable(step, to, "has got newer jobs since")
 	}
-	return study.EditTable(keyFilter{to}, f.reader(), choose)
+	return study.EditTable(keyFilter{to}, f.Reader(), choose)
 }
 
 func (e *Export) reportColumns(step *userapi.Step, private set) {
-	if !e.tables[step.ID] {
-		sayNames(e.Notef, "Left out: columns of the sweep "+step.Sweep+" that are excluded, or that no job has received", private)
+	isItsTable := func(en *entry) bool { return en.Input != nil && en.Input.IsTable() && en.Input.Sweep == step.ID }
+	if !slices.ContainsFunc(e.chosen, isItsTable) {
+		sayNames(e.Notef, "Left out: columns of the sweep "+step.Sweep+" that are excluded, or that no job has received", private.sorted())
 		return
 	}
 	e.Warnf("Warning: a job received the table of the sweep %s, so the crate contains all its values and columns, "+
@@ -86,15 +87,6 @@ func (e *Export) reportColumns(step *userapi.Step, private set) {
 func (e *Export) hidesRows(step int) bool {
 	about := &e.study.Steps[step]
 	return e.OnlyRead && about.Unused > 0 && !slices.Contains(e.asked, definition.SweepScheme+about.ID)
-}
-
-func (e *Export) hideUnusedRows() error {
-	for step := range e.study.Steps {
-		if e.hidesRows(step) {
-			e.study.Steps[step].Missing = nil
-		}
-	}
-	return nil
 }
 
 // addFields adds the names of what a job has received and returned.

@@ -1,29 +1,27 @@
-package reproduce
+package crate
 
 import (
-	"os"
+	"io"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/filelist"
-	"consort/shared/rocrate"
 	"consort/shared/script"
-	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
 // This file changes the records that the server has sent. It changes nothing that a site has signed.
 
 // conceal removes a file from the inputs in the records. A file that was certainly read keeps its name in the texts.
-func (e *Export) conceal(p *sentProject, f *projectFile) {
-	e.concealed[f.Entry] = true
+func (e *Export) conceal(p *sentProject, f *entry) {
+	e.concealed[f.listed()] = true
 	if f.use == script.Read {
 		return
 	}
 
-	name := script.ResultPath(p.script.Directory, f.Path)
+	name := script.ResultPath(p.script.Directory, f.stored)
 	for _, texts := range [][]string{e.study.Warnings, e.study.Gaps} {
 		for i := range texts {
 			texts[i] = withoutName(texts[i], name)
@@ -44,25 +42,42 @@ func withoutName(text, name string) string {
 	return asWord.ReplaceAllString(text, "${1}[left out]${2}")
 }
 
-// editRecords needs an empty file for the new records.
-func (e *Export) editRecords(to *os.File) error {
-	if len(e.concealed) == 0 && !e.hasExpiredJobs && e.Without == nil {
+// editJobs keeps the edited records in a temporary file.
+func (e *Export) editJobs(edit func(step int, j *userapi.JobRecord)) error {
+	to, err := e.Files.Write(func(io.Writer) error { return nil })
+	if err != nil {
+		return err
+	}
+	e.edits = append(e.edits, to)
+	return e.study.EditJobs(to.File, edit)
+}
+
+func (e *Export) closeEdits() {
+	for _, f := range e.edits {
+		f.Close()
+	}
+}
+
+// hideInRecords removes the concealed files, and the values that jobs have returned in excluded files.
+func (e *Export) hideInRecords() error {
+	losesValues := set{}
+	e.withoutValues = map[int]bool{}
+	for _, en := range e.entries {
+		if en.hasValues && en.isExcluded() {
+			losesValues[en.job] = true
+			e.withoutValues[en.step] = true
+		}
+	}
+	if len(e.concealed) == 0 && len(losesValues) == 0 {
 		return nil
 	}
 
 	isConcealed := func(f userapi.GroupFile) bool {
 		return e.concealed[filelist.Entry{Path: f.Path, SHA256: f.SHA256, Size: f.Size}]
 	}
-	e.withoutValues = map[int]bool{}
-	return e.study.EditJobs(to, func(step int, j *userapi.JobRecord) {
-		if e.excludesValues(rocrate.JobItems{JobRecord: j, Step: step}) {
+	return e.editJobs(func(_ int, j *userapi.JobRecord) {
+		if losesValues[j.ID] {
 			j.Returned = nil
-			e.withoutValues[step] = true
-		}
-		for i, in := range j.Inputs {
-			if in.IsList && in.Files == nil {
-				j.Inputs[i].Files = listOfRow(j, &in)
-			}
 		}
 		for _, g := range j.FileGroups() {
 			g.Files = slices.DeleteFunc(g.Files, isConcealed)
@@ -70,17 +85,16 @@ func (e *Export) editRecords(to *os.File) error {
 	})
 }
 
-// excludesValues reports whether --without matches a file from which the record has taken the job's returned values.
-func (e *Export) excludesValues(j rocrate.JobItems) bool {
-	source := e.study.Source(j.Code)
-	return len(j.Returned) > 0 && slices.ContainsFunc(study.Manifest(j.JobRecord), func(f userapi.RecordFile) bool {
-		if source != nil {
-			if o := source.Definition.Output(f.Output); o == nil || !o.Values {
-				return false
+func (e *Export) restoreRows() error {
+	if len(e.hasExpired) == 0 {
+		return nil
+	}
+	return e.editJobs(func(_ int, j *userapi.JobRecord) {
+		for i, in := range j.Inputs {
+			if in.IsList && in.Files == nil {
+				j.Inputs[i].Files = listOfRow(j, &in)
 			}
 		}
-		item := rocrate.Item{RecordFile: f, Name: e.study.NameOf(j.Code, f.Path)}
-		return e.patterns.excludes(e.namesOf(j, item)...)
 	})
 }
 
