@@ -32,7 +32,7 @@ type entry struct {
 
 	paths     []string // in the project; Name if the record of this machine has none
 	names     []string // under which the job and the crate know the file
-	isInPlace bool     // one of the paths still has this content
+	isMoved   bool     // none of the paths has this content; see locate
 	isSubject bool
 	hasValues bool // the job's record has taken the returned values from this file
 

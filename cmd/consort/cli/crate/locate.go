@@ -24,12 +24,15 @@ func (e *Export) locate(ctx context.Context) {
 			continue
 		}
 
-		mayGoIn := en.whyNot == "" || en.whyNot == expired || e.Files.Path(en.SHA256) != ""
-		en.isInPlace = mayGoIn && slices.ContainsFunc(en.paths, func(p string) bool {
-			sha, _ := e.hashIf(ctx, e.local(p), func(size int64) bool { return size == en.Size })
-			return sha == en.SHA256
-		})
-		if !en.isInPlace {
+		if en.whyNot == "" || en.whyNot == expired || e.Files.Path(en.SHA256) != "" {
+			en.isMoved = !slices.ContainsFunc(en.paths, func(p string) bool {
+				sha, _ := e.hashIf(ctx, e.local(p), func(size int64) bool { return size == en.Size })
+				return sha == en.SHA256
+			})
+		} else { // it can be large, and stays out anyway
+			en.isMoved = e.isGone(en)
+		}
+		if en.isMoved {
 			sizes[en.Size] = true
 		}
 	}
@@ -92,7 +95,7 @@ func (e *Export) hashIf(ctx context.Context, local string, isWanted func(size in
 
 // isGone reports whether there is no file at the paths of an entry, not even an edited one.
 func (e *Export) isGone(en *entry) bool {
-	return !en.isInPlace && !slices.ContainsFunc(en.paths, func(p string) bool {
+	return !slices.ContainsFunc(en.paths, func(p string) bool {
 		_, err := os.Stat(e.local(p))
 		return err == nil
 	})

@@ -67,12 +67,12 @@ func (p *pattern) matches(en *entry) bool {
 	switch {
 	case p.isWith && en.Kind == rocrate.OfPackage:
 		return p.typed == en.Name
-	case slices.ContainsFunc(en.paths, p.matchesPath):
+	case slices.ContainsFunc(en.paths, p.matchesPath), en.isMoved && p.contents[contentKey(en.SHA256, en.Size, en.Path)]:
 		return true
 	case p.isWith && en.project != nil: // without git, its name can be the path of another file
 		return !p.isLiteral && p.matchesPath(en.Name)
 	}
-	return slices.ContainsFunc(en.names, p.matchesPath) || !en.isInPlace && p.contents[contentKey(en.SHA256, en.Size, en.Path)]
+	return slices.ContainsFunc(en.names, p.matchesPath)
 }
 
 // adds reports whether --with asks for a file.

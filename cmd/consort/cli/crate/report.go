@@ -183,7 +183,7 @@ func (e *Export) reportIncluded() {
 	mayBeRead := func(f *entry) bool { return isExtra(f) && !f.isAdded && f.use != script.NotRead }
 	mayBeMissed := func(en *entry) bool {
 		isOfAuthor := en.project != nil || en.Kind == rocrate.OfResult || en.isUpload()
-		return e.Without != nil && en.goesIn() && isOfAuthor && e.isGone(en)
+		return e.Without != nil && en.goesIn() && isOfAuthor && en.isMoved && e.isGone(en)
 	}
 
 	sayNames(e.Notef, "Added by --with", e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isAdded }))
@@ -196,7 +196,7 @@ func (e *Export) reportIncluded() {
 		})
 		e.Report.Empty = e.namesWhere(func(f *entry) bool { return mayBeRead(f) && f.Size == 0 && !f.marksPackage() })
 		e.Report.Missing = e.namesWhere(func(en *entry) bool {
-			return en.goesIn() && en.Kind == rocrate.OfResult && !en.isInPlace && !mayBeMissed(en)
+			return en.goesIn() && en.Kind == rocrate.OfResult && en.isMoved && !mayBeMissed(en)
 		})
 	} else if e.Data {
 		sayNames(e.Warnf, "With --data, the crate contains each script's whole directory, so check it before you "+
