@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 
 	"consort/shared/study"
 )
@@ -65,6 +66,7 @@ func (f Finding) String() string {
 }
 
 // A Scanner searches files. It is safe for concurrent use, and its zero value is ready.
+// Set the fields before the first Scan.
 type Scanner struct {
 	// Home is the user's home directory. Those in the usual places are found without it.
 	Home string
@@ -75,13 +77,17 @@ type Scanner struct {
 	Variables []string
 	// Excludes reports whether a member of an archive should not be published. It may be nil.
 	Excludes func(member string) bool
+
+	once  sync.Once
+	index *index // takes longer to build than a small file takes to search
 }
 
 // Scan searches the name and the content of a file, and reads r to its end. The name may be empty.
 // Each value is reported once. The only errors are those of r.
 func (s *Scanner) Scan(name string, r io.Reader) ([]Finding, error) {
+	s.once.Do(func() { s.index = newIndex(s.rules()) })
 	source := &errorKeeper{r: r}
-	run := &scan{rules: newIndex(s.rules()), excludes: s.Excludes, unpackable: maxUnpacked}
+	run := &scan{rules: s.index, excludes: s.Excludes, unpackable: maxUnpacked}
 	run.file(place{name: name}, source)
 
 	_, _ = io.Copy(io.Discard, source) // source keeps the error
