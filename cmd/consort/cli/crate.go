@@ -145,18 +145,12 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	})
 }
 
-// directoryInProject returns the working directory, unless only the file that an argument names is in a repository.
+// directoryInProject is crate.ProjectDir for an argument that can also name a job or a sweep.
 func directoryInProject(dir, argument string) string {
-	isInRepository := func(dir string) bool {
-		_, err := os.Stat(filepath.Join(project.Of(dir), ".git"))
-		return err == nil
+	if !namesFile(argument) {
+		return dir
 	}
-
-	ofFile := filepath.Dir(realPath(argument))
-	if namesFile(argument) && isInRepository(ofFile) && !isInRepository(dir) {
-		return ofFile
-	}
-	return dir
+	return crate.ProjectDir(dir, realPath(argument))
 }
 
 func (c *crateExport) findTarget(ctx context.Context, text string) (t crate.Target, err error) {

@@ -2,16 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"path/filepath"
-	"strings"
 
 	"github.com/spf13/pflag"
 
 	"consort/cmd/consort/cli/citation"
-	"consort/cmd/consort/cli/project"
-	"consort/shared/delivery"
 	"consort/shared/rocrate"
-	"consort/shared/study"
 )
 
 // citationFlags override what the project's CITATION.cff states.
@@ -43,41 +38,7 @@ func (f *citationFlags) read(dir string, notef func(string, ...any)) (rocrate.Ci
 	}
 
 	if c.Title == "" || c.Authors == nil || c.Licences == nil {
-		completeCitation(&c, dir, notef)
+		citation.Complete(&c, dir, notef)
 	}
 	return c, nil
-}
-
-// completeCitation fills the empty fields from the project's CITATION.cff, and says so.
-func completeCitation(c *rocrate.Citation, dir string, notef func(string, ...any)) {
-	if absolute, err := filepath.Abs(dir); err == nil {
-		dir = delivery.WithoutLinks(absolute)
-	}
-	file := citation.Find(dir, project.Of(dir))
-	if file == "" {
-		return
-	}
-
-	stated, problems := citation.Read(file)
-	file, _ = filepath.Rel(dir, file) // the search has begun at dir
-	for _, problem := range problems {
-		notef("Warning: part of %s was ignored: %s", file, problem)
-	}
-
-	var taken []string
-	if c.Title == "" && stated.Title != "" {
-		c.Title = stated.Title
-		taken = append(taken, fmt.Sprintf("the title %q", c.Title))
-	}
-	if c.Authors == nil && stated.Authors != nil {
-		c.Authors = stated.Authors
-		taken = append(taken, study.Count(len(c.Authors), "author"))
-	}
-	if c.Licences == nil && stated.Licences != nil {
-		c.Licences = stated.Licences
-		taken = append(taken, "the licence "+strings.Join(c.Licences, " or "))
-	}
-	if taken != nil {
-		notef("Taken from %s: %s.", file, study.InWords(taken))
-	}
 }

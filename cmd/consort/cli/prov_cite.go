@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli/citation"
 	"consort/shared/definition"
 	"consort/shared/flagvalue"
 	"consort/shared/rocrate"
@@ -62,7 +63,7 @@ func (a *App) printCitation(s *userapi.Study, named string, bibtex bool) error {
 	hasScript := slices.ContainsFunc(s.Codes, func(c userapi.StudyCode) bool { return c.Command != "" })
 	if hasScript && (bibtex || a.output == jsonFormat) {
 		project := rocrate.Citation{Licences: []string{}} // BibTeX has no field for them
-		completeCitation(&project, directoryInProject(realPath("."), named), a.notify)
+		citation.Complete(&project, directoryInProject(realPath("."), named), a.notify)
 		s.BibTeX = study.BibTeX(s, project.Title, project.Authors)
 	}
 	if a.output == jsonFormat {

@@ -207,7 +207,7 @@ func filesAsTheAuthorKnowsThem(u *user) {
 	u.ok(in+"mkdir hush; echo Mintaka1 >hush/d; "+crateOf+"sweep:two --without hush --without grid/2", "2 files that the author has excluded")
 	wantNotInCrate(u, "Mintaka")
 	u.want(1, in+"mv grid/1/c hush; rm hush/d; "+crateOf+"sweep:two --without hush --without grid/2", "moved and changed:\n  grid/1/c\n", "not confirmed")
-	u.ok(in+"mv raw hush; "+crateOf+"out/fig --without hush", "(--without): raw", "may not run")
+	u.want(1, in+"mv raw hush; "+crateOf+"out/fig --without hush", "(--without): raw\n", "raw as results/1-stars/1-Vega/o", "!results: raw")
 
 	in = enter("nested")
 	u.ok(in + `mkdir ~/disk; ln -s ~/disk link; consort run -d runs/hush sh -c 'echo Alhe""na >a; echo Sha""ula >b; echo 1 >c; echo 2 >f'

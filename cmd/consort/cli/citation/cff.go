@@ -12,7 +12,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
+	"consort/shared/delivery"
 	"consort/shared/packages/wanted"
 	"consort/shared/rocrate"
 	"consort/shared/study"
@@ -210,4 +212,38 @@ func (r *reader) author(n *yaml.Node) (a study.Author, isUsable bool) {
 		r.report(&p.ORCID, errORCID.Error())
 	}
 	return a, true
+}
+
+// Complete fills the empty fields from the project's CITATION.cff, and says so.
+func Complete(c *rocrate.Citation, dir string, notef func(string, ...any)) {
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = delivery.WithoutLinks(absolute)
+	}
+	file := Find(dir, project.Of(dir))
+	if file == "" {
+		return
+	}
+
+	stated, problems := Read(file)
+	file, _ = filepath.Rel(dir, file) // the search has begun at dir
+	for _, problem := range problems {
+		notef("Warning: part of %s was ignored: %s", file, problem)
+	}
+
+	var taken []string
+	if c.Title == "" && stated.Title != "" {
+		c.Title = stated.Title
+		taken = append(taken, fmt.Sprintf("the title %q", c.Title))
+	}
+	if c.Authors == nil && stated.Authors != nil {
+		c.Authors = stated.Authors
+		taken = append(taken, study.Count(len(c.Authors), "author"))
+	}
+	if c.Licences == nil && stated.Licences != nil {
+		c.Licences = stated.Licences
+		taken = append(taken, "the licence "+strings.Join(c.Licences, " or "))
+	}
+	if taken != nil {
+		notef("Taken from %s: %s.", file, study.InWords(taken))
+	}
 }

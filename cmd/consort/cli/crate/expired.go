@@ -18,19 +18,18 @@ import (
 // only files of a wanted size.
 type search struct {
 	*Export
-	wanted map[int64]set // SHA-256 by size
+	wanted set // by SHA-256
+	sizes  map[int64]bool
 }
 
 // recoverExpired takes the expired files from the project and from git.
 func (e *Export) recoverExpired(ctx context.Context) error {
 	lost := e.settle()
 	e.recovered = map[string]string{}
-	s := &search{Export: e, wanted: map[int64]set{}}
+	s := &search{Export: e, wanted: set{}, sizes: map[int64]bool{}}
 	for _, en := range lost {
-		if s.wanted[en.Size] == nil {
-			s.wanted[en.Size] = set{}
-		}
-		s.wanted[en.Size][en.SHA256] = true
+		s.wanted[en.SHA256] = true
+		s.sizes[en.Size] = true
 	}
 
 	repositories := s.onDisk(ctx, lost)
@@ -52,30 +51,25 @@ func (e *Export) recoverExpired(ctx context.Context) error {
 }
 
 // take reports whether a file was wanted.
-func (s *search) take(path, sha string, size int64) bool {
-	if !s.wanted[size][sha] {
+func (s *search) take(path, sha string) bool {
+	if !s.wanted[sha] {
 		return false
 	}
-
 	s.recovered[sha] = path
-	delete(s.wanted[size], sha)
-	if len(s.wanted[size]) == 0 {
-		delete(s.wanted, size)
-	}
+	delete(s.wanted, sha)
 	return true
-}
-
-func (s *search) tryFile(ctx context.Context, path string) {
-	sha, size := s.hashIf(ctx, path, func(size int64) bool { return s.wanted[size] != nil })
-	s.take(path, sha, size)
 }
 
 // onDisk tries the original paths first, which can lead through links. Its walk also finds renamed files, backups,
 // and the stores of Git LFS. It returns the repositories that it has seen.
 func (s *search) onDisk(ctx context.Context, lost []*entry) (repositories []string) {
+	try := func(path string) {
+		sha, _ := s.hashIf(ctx, path, func(size int64) bool { return s.sizes[size] })
+		s.take(path, sha)
+	}
 	for _, en := range lost {
 		for _, p := range en.paths {
-			s.tryFile(ctx, s.local(p))
+			try(s.local(p))
 		}
 	}
 
@@ -86,7 +80,7 @@ func (s *search) onDisk(ctx context.Context, lost []*entry) (repositories []stri
 		case filepath.Base(path) == ".git":
 			repositories = append(repositories, filepath.Dir(path))
 		default:
-			s.tryFile(ctx, path)
+			try(path)
 		}
 		return nil
 	})
@@ -105,7 +99,7 @@ func (s *search) inGit(ctx context.Context, dir string) error {
 
 	var candidates []string
 	for line := range strings.Lines(string(objects)) {
-		if id, size, err := parseBlobHeader(line); err == nil && s.wanted[size] != nil {
+		if id, size, err := parseBlobHeader(line); err == nil && s.sizes[size] {
 			candidates = append(candidates, id+"\n")
 		}
 	}
@@ -152,7 +146,7 @@ func (s *search) tryBlob(blobs *bufio.Reader) error {
 		return err
 	}
 
-	if s.take(blob.Name(), blob.SHA256, size) {
+	if s.take(blob.Name(), blob.SHA256) {
 		return blob.File.Close()
 	}
 	return blob.Close()

@@ -115,29 +115,30 @@ func (e *Export) reportPrivate(say func(string, ...any), reason string, names []
 	return names
 }
 
-func (e *Export) reportUnread() {
-	isUsed := set{} // paths that the crate has for some step
+// onlyFor returns a test for the files of projects whose paths no entry has for another reason than these.
+func (e *Export) onlyFor(reasons ...string) func(*entry) bool {
+	hasOther := set{}
 	for _, en := range e.entries {
-		if en.project == nil || !en.isPrivate() {
-			isUsed[en.Name] = true
+		if en.project == nil || !slices.Contains(reasons, en.whyNot) {
+			hasOther[en.Name] = true
 			for _, p := range en.paths {
-				isUsed[p] = true
+				hasOther[p] = true
 			}
 		}
 	}
-	isUnused := func(f *entry) bool { return f.project != nil && !isUsed[f.Name] && !isUsed[f.paths[0]] }
+	return func(f *entry) bool { return f.project != nil && !hasOther[f.Name] && !hasOther[f.paths[0]] }
+}
 
+func (e *Export) reportUnread() {
+	isUnread := e.onlyFor(unread)
 	contents := e.contents()
-	copied := e.namesWhere(func(f *entry) bool {
-		return f.whyNot == unread && isUnused(f) && contents[f.SHA256] && script.IsDistinctive(f.Size)
-	})
-	sayNames(e.Notef, "No job has read these files, but the crate contains identical files as other inputs or results", copied)
+	isCopied := func(f *entry) bool { return contents[f.SHA256] && script.IsDistinctive(f.Size) }
+	sayNames(e.Notef, "No job has read these files, but the crate contains identical files as other inputs or results",
+		e.namesWhere(func(f *entry) bool { return isUnread(f) && isCopied(f) }))
+	e.Report.Unread = e.reportPrivate(e.Notef, unread, e.namesWhere(func(f *entry) bool { return isUnread(f) && !isCopied(f) }))
 
-	e.Report.Unread = e.reportPrivate(e.Notef, unread, e.namesWhere(func(f *entry) bool {
-		_, isCopied := slices.BinarySearch(copied, f.Name)
-		return f.whyNot == unread && isUnused(f) && !isCopied
-	}))
-	e.Report.Named = e.namesWhere(func(f *entry) bool { return isUnused(f) && f.project.script.Seal == nil })
+	isLeftOut := e.onlyFor(privateReasons...)
+	e.Report.Named = e.namesWhere(func(f *entry) bool { return isLeftOut(f) && f.project.script.Seal == nil })
 }
 
 func (e *Export) reportExcluded() {
