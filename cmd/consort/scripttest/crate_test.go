@@ -258,7 +258,7 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 		u.ok(in+shell+crateOf+"fig --quiet --with query.log", "(add with --allow-secrets): query.log, values.json\n", "!Set that environment")
 		wantNotInCrate(u, "qZxaaLmNwPbT", "searched")
 	}
-	u.ok(in+"PW=readers-own "+runCrate+" --secret PW || true", "fig: identical")
+	u.ok(in+"PW=qZxaaLmNwPbT "+runCrate+" --secret PW", "3 files: 3 identical")
 
 	const found = "query.log: the value of the secret PW"
 	u.ok(in+crateOf+"fig --allow-secrets", found, "!Left out: 2 files with")
@@ -270,6 +270,10 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 
 	// The file must not come back as the input of a later step.
 	u.ok(in+"consort run sh -c 'wc -l <query.log >count'; "+crateOf+"count", "may not run without them: query.log")
+	wantNotInCrate(u, "qZxaaLmNwPbT")
+
+	u.ok(in + `PW=qZxaaLmNwPbT consort run --secret PW --name logins --each n=1,2 a.sh {n}
+		consort run sh -c 'wc -l <$0 >rows' sweep:logins; ` + crateOf + "rows --yes")
 	wantNotInCrate(u, "qZxaaLmNwPbT")
 
 	u.ok(in+"PW=short consort run --secret PW sh -c 'echo 1 >one'; "+crateOf+"one", "Set that environment variable")

@@ -103,7 +103,21 @@ func (e *Export) listJobs() error {
 			return err
 		}
 	}
+	e.markTables()
 	return nil
+}
+
+// markTables notes the secrets in the tables that jobs have received, which repeat the values that rows have returned.
+func (e *Export) markTables() {
+	secretOf := map[string]string{} // by the id of the sweep
+	for _, en := range e.entries {
+		if secret := e.secretIn[en.SHA256]; secret != "" && en.hasValues {
+			secretOf[e.study.Steps[en.step].ID] = secret
+		}
+		if in := en.Input; in != nil && in.IsTable() && secretOf[in.Sweep] != "" {
+			e.secretIn[en.SHA256] = secretOf[in.Sweep]
+		}
+	}
 }
 
 // uploadsOf returns the paths of the files that the command of a step has sent, by SHA-256.
