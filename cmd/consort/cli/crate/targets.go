@@ -1,12 +1,13 @@
-package reproduce
+package crate
 
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
-	"consort/shared/definition"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/prov"
 	"consort/shared/rocrate"
 	"consort/shared/study"
@@ -21,6 +22,15 @@ type Target struct {
 	Result string // of that job, also with a path; empty for all
 	Local  string // the absolute path of a file on the user's disk
 	SHA256 string // of that file
+}
+
+// ProjectDir returns the working directory, unless only the file for which a crate is made is in a repository.
+func ProjectDir(dir, file string) string {
+	isInRepository := func(dir string) bool { return project.RepositoryOf(dir) == project.Of(dir) }
+	if isInRepository(filepath.Dir(file)) && !isInRepository(dir) {
+		return filepath.Dir(file)
+	}
+	return dir
 }
 
 // studyIDs returns one identifier for each job or sweep.
@@ -46,22 +56,9 @@ func studyIDs(targets []Target) (all []string, _ error) {
 	return all, nil
 }
 
-// findSubjects sets the subjects of the study.
-func (e *Export) findSubjects(targets []Target) error {
-	found := map[Target]rocrate.Subject{}
-	for step, about := range e.study.Steps {
-		for j, err := range e.study.Jobs(step) {
-			if err != nil {
-				return err
-			}
-			for _, t := range targets {
-				if t.Job == j.ID || t.ID == definition.SweepScheme+about.ID {
-					found[t] = t.subjectIn(step, j)
-				}
-			}
-		}
-	}
-
+// setSubjects gets what the study has for each target.
+func (e *Export) setSubjects(targets []Target, found map[Target]rocrate.Subject) error {
+	e.subjects = map[rocrate.Subject]string{}
 	for _, t := range targets {
 		subject, isFound := found[t]
 		if !isFound && len(targets) > 1 {
@@ -70,6 +67,7 @@ func (e *Export) findSubjects(targets []Target) error {
 		}
 		if isFound && !slices.Contains(e.study.Subjects, subject) {
 			e.study.Subjects = append(e.study.Subjects, subject)
+			e.subjects[subject] = t.Local
 		}
 	}
 	return nil
