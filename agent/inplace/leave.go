@@ -9,18 +9,15 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"consort/shared/atomicfile"
-	"consort/shared/definition"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 )
 
-// Folder is where a job leaves its outputs. For a row, it implements delivery.Row.
+// Folder is where a job leaves its outputs.
 type Folder struct {
 	Dir, Job string
 	Sweep    string // of a row, whose folder belongs to its job alone
@@ -41,34 +38,13 @@ func (f *Folder) Check() error {
 	if err := unix.Access(f.Dir, unix.W_OK); err != nil {
 		return err
 	}
-	if f.Sweep != "" && f.markedJob() == "" {
-		return delivery.CheckUnused(f.Dir)
+	if f.Sweep != "" {
+		return f.row().Check(f.Dir)
 	}
 	return nil
 }
 
-func (f *Folder) markedJob() string {
-	text, _ := os.ReadFile(filepath.Join(f.Dir, definition.RowMark))
-	if job, isOwn := strings.CutSuffix(string(text), " "+f.Sweep+"\n"); isOwn {
-		return job
-	}
-	return ""
-}
-
-func (f *Folder) mark(job string) error {
-	return atomicfile.Write(filepath.Join(f.Dir, definition.RowMark), []byte(job+" "+f.Sweep+"\n"), 0o644)
-}
-
-// Begin implements delivery.Row. The folder never counts as delivered: a job can have several attempts.
-func (f *Folder) Begin() (isDelivered bool, _ error) {
-	if err := f.Check(); err != nil {
-		return false, err
-	}
-	return false, f.mark("unfinished")
-}
-
-// Finish implements delivery.Row.
-func (f *Folder) Finish() error { return f.mark(f.Job) }
+func (f *Folder) row() *delivery.Row { return &delivery.Row{Sweep: f.Sweep, IsAtSite: true} }
 
 // Output describes a file or an empty directory of a job for Deliver. name is below the Folder, and original is absolute.
 func Output(name, original string, size int64, modified time.Time) *delivery.File {
@@ -86,7 +62,7 @@ func (f *Folder) Deliver(ctx context.Context, outputs []*delivery.File, others .
 	d.Hash = func(file *delivery.File) string { return delivery.Hash(ctx, file.Source.(string)) }
 	d.Fetch = func(staging string, files []*delivery.File) error { return f.stageAll(ctx, staging, files) }
 	if f.Sweep != "" {
-		d.Row = f
+		d.Row = f.row()
 	}
 
 	made := newDirs{}

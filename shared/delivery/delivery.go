@@ -58,7 +58,7 @@ type Delivery struct {
 	// Started is when the job got its files. Files that are newer keep their names. Zero: no file counts as newer.
 	Started time.Time
 	// Row is set if Dir belongs to one row of a sweep. It overrides Policy.
-	Row Row
+	Row *Row
 	// IsPlain is for results that a stranger may have named. They get no times, never become executable, and
 	// no symbolic link may lead them out of Dir.
 	IsPlain bool
@@ -84,15 +84,6 @@ type File struct {
 
 	Role   Role   // set by Run
 	Staged string // likewise
-}
-
-// Row is the marker that says which job's files the directory of a row has. Its methods are called under the lock.
-type Row interface {
-	// Begin fails if the directory has files and no marker. It reports whether the marker names this job already.
-	// Otherwise it writes a marker that names no job.
-	Begin() (isDelivered bool, err error)
-	// Finish writes the marker with this job.
-	Finish() error
 }
 
 // ErrRefused means that the policy Refuse has met a different local unit.
@@ -200,7 +191,7 @@ func (r *run) begin() error {
 	if r.Row == nil {
 		return r.checkLinks()
 	}
-	isDelivered, err := r.Row.Begin()
+	isDelivered, err := r.Row.begin(r.Delivery)
 	r.policy = Own
 	if isDelivered {
 		r.policy = Avoid
@@ -233,7 +224,7 @@ func (r *run) finish() error {
 		}
 	}
 	if r.Row != nil {
-		if err := r.Row.Finish(); err != nil {
+		if err := r.Row.finish(r.Delivery); err != nil {
 			return err
 		}
 	}
@@ -255,14 +246,3 @@ func isOwn(name string) bool { return strings.HasPrefix(name, definition.Reserve
 // ErrForeign means that the directory for a row is used for something else.
 var ErrForeign = errors.New("the directory already exists, and contains no results of this sweep; choose another " +
 	"directory with -d")
-
-// CheckUnused returns ErrForeign if a directory has files of the user.
-func CheckUnused(dir string) error {
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		if !isOwn("." + strings.TrimLeft(e.Name(), ".")) { // a marker has one more dot while it is written
-			return ErrForeign
-		}
-	}
-	return err
-}

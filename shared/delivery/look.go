@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"consort/shared/filelist"
+	"consort/shared/filestamp"
 )
 
 // This file reads from the disk what Plan needs to know.
@@ -215,7 +216,7 @@ func (r *run) look(p string) *existing {
 	if err != nil { // if there is a file after all, the attempt to create one fails
 		return nil
 	}
-	if known := r.known[p]; known == nil || !isSameVersion(known.info, info) {
+	if known := r.known[p]; known == nil || !filestamp.IsSameVersion(known.info, info) {
 		r.known[p] = &existing{path: local, info: info}
 	}
 	return r.known[p]
@@ -259,8 +260,4 @@ func WithoutLinks(path string) string {
 		return path
 	}
 	return filepath.Join(WithoutLinks(filepath.Dir(path)), filepath.Base(path))
-}
-
-func isSameVersion(a, b fs.FileInfo) bool {
-	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }

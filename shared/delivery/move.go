@@ -11,6 +11,7 @@ import (
 
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
+	"consort/shared/filestamp"
 )
 
 // renameIfFree fails with errOvertaken instead of replacing a file.
@@ -87,7 +88,7 @@ func moveTree(from, to string) error {
 	if err := atomicfile.SyncDir(filepath.Dir(to)); err != nil {
 		return err
 	}
-	if now, err := os.Lstat(from); err == nil && !info.IsDir() && !isSameVersion(info, now) {
+	if now, err := os.Lstat(from); err == nil && !info.IsDir() && !filestamp.IsSameVersion(info, now) {
 		return errOvertaken
 	}
 	return os.Remove(from)

@@ -2,7 +2,11 @@
 // be hashed again. DESIGN.md has the rules and their reasons.
 package filestamp
 
-import "time"
+import (
+	"io/fs"
+	"os"
+	"time"
+)
 
 // Stamp is the metadata that changes with the content of a file. Times are in nanoseconds. A program can restore Size
 // and Modified, but not Changed.
@@ -29,3 +33,8 @@ const (
 	Local                  // each write changes the stamp, by the clock of this machine
 	NFS                    // a write changes the stamp when it reaches the server, by the clock of the server
 )
+
+// IsSameVersion compares two results of Stat. It notices a write during one command, and proves nothing beyond that.
+func IsSameVersion(a, b fs.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/receive"
+	"consort/shared/delivery"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -154,7 +155,7 @@ func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
 	entries, _ := os.ReadDir(f.origin.Results) // the delivery reports an error
 	for _, e := range entries {
 		dir := filepath.Join(f.origin.Results, e.Name())
-		if !isOfRow[dir] && receive.ReadRowFolder(dir).Sweep != "" {
+		if !isOfRow[dir] && delivery.ReadRowFolder(dir).Sweep != "" {
 			f.say(earlierRows, dir)
 		}
 	}
@@ -162,7 +163,7 @@ func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
 
 // fetchRow delivers the files of a row unless its folder has them, and returns its job.
 func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir string) (*userapi.Job, error) {
-	known := receive.ReadRowFolder(dir)
+	known := delivery.ReadRowFolder(dir)
 	isFetched := known.IsWhole(dir, row.Job)
 	isDone := isFetched && known.HasMetadata && f.origin.Fetch == nil
 	if isDone && row.Phase == string(uws.Completed) {

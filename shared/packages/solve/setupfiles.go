@@ -15,7 +15,9 @@ var (
 	quotedFile      = lazyregexp.New(`["']/?([\w./-]+\.(?:py|json|toml|cfg))["']`)
 )
 
-// importedFiles returns the paths that the modules which a file imports would have in its project.
+// importedFiles returns the paths that the modules which a file imports would have in its project. Unlike
+// starter.OwnModules, it also finds imports in strings and comments. Locks have a fingerprint of the files that it
+// finds, so another parser would change the digests of stored sweeps.
 func importedFiles(file, code string) (paths []string) {
 	for _, m := range importStatement.FindAllStringSubmatch(code, -1) {
 		roots := []string{".", "src", "lib", "python"}

@@ -58,7 +58,7 @@ func (s *Script) findCheckpoints(pattern string) []string {
 func (s *Script) isForeign(p string) bool {
 	for dir := range project.WithFolders(p) {
 		isCopy := s.exists(dir+"/"+HomeMarker) || s.exists(dir+"/"+SnapshotMarker)
-		if isCopy || project.IsEnvironment(s.local(dir)) || receive.ReadRowFolder(s.local(dir)).Sweep != "" {
+		if isCopy || project.IsEnvironment(s.local(dir)) || delivery.ReadRowFolder(s.local(dir)).Sweep != "" {
 			return true
 		}
 	}

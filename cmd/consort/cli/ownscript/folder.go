@@ -17,7 +17,6 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/receive"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/delivery"
@@ -323,7 +322,7 @@ func (s *Script) whyLeftOut(p string, e fs.DirEntry, isNamed bool) string {
 		return ofBadName
 	}
 	if s.Sweep != "" && e.IsDir() {
-		if of := receive.ReadRowFolder(s.local(p)).Sweep; of == s.Sweep {
+		if of := delivery.ReadRowFolder(s.local(p)).Sweep; of == s.Sweep {
 			return ofOwnRows
 		} else if of != "" && !isNamed {
 			return ofOtherRows

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 )
@@ -241,7 +240,7 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 // not mention the earlier one would copy all its rows for each own row, and would count their removal as an edit.
 func (w *search) isUnwantedRow(p string) bool {
 	const schemeEnd = "___" // "://" in the name of a row
-	if receive.ReadRowFolder(w.local(p)).Sweep == "" {
+	if delivery.ReadRowFolder(w.local(p)).Sweep == "" {
 		return false
 	}
 	if strings.Contains(path.Base(p), schemeEnd) {

@@ -23,7 +23,7 @@ func isStaging(name string) bool { return delivery.UnfinishedJob(name) != "" }
 
 // jobOfRow returns the job whose files the directory of a row has got, and whether it is such a directory.
 func jobOfRow(dir string) (job string, isRow bool) {
-	marker := receive.ReadRowFolder(dir)
+	marker := delivery.ReadRowFolder(dir)
 	return marker.Job, marker.Sweep != ""
 }
 
@@ -78,7 +78,7 @@ func (h *scenario) download(ctx context.Context, r *playedRun, dir string, downl
 		report, err = downloadArray(ctx, o, d, r)
 	case !r.isRow:
 		report, err = o.Deliver(ctx, d, "", outputsOf(r.jobs[0]))
-	case !receive.ReadRowFolder(local).IsWhole(local, d.Job):
+	case !delivery.ReadRowFolder(local).IsWhole(local, d.Job):
 		report, err = o.Deliver(ctx, d, filepath.Dir(r.dir), outputsOf(r.jobs[0]))
 	}
 	if err != nil {

@@ -36,7 +36,7 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 	var held []Withheld
 	d.Files, held = o.admit(ctx, d, out)
 	if sweep != "" {
-		d.Row = &rowMarker{sweep: sweep, delivery: d}
+		d.Row = &delivery.Row{Sweep: sweep}
 	} else {
 		d.Started = o.Started
 	}

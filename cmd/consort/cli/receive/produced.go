@@ -196,7 +196,7 @@ func (o *Origin) noteOutputs(d *delivery.Delivery, report delivery.Report, isWho
 
 // NoteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.
 func (o *Origin) NoteFetchedRow(ctx context.Context, dir, job string) {
-	row := ReadRowFolder(dir)
+	row := delivery.ReadRowFolder(dir)
 	if row.Job != job {
 		return
 	}
