@@ -116,8 +116,8 @@ func flagTime(cmd *cobra.Command, flag, text string, into *time.Time) (err error
 	return nil
 }
 
-// selection says what a command does with jobs.
-type selection struct {
+// jobSelection says what a command does with jobs.
+type jobSelection struct {
 	verb    string // such as "delete" or "wait for"
 	confirm bool
 	skip    func(userapi.Summary) bool // jobs that a filter does not select; may be nil
@@ -126,7 +126,7 @@ type selection struct {
 // selectJobs returns the jobs with some ids, or those of the filters, which it shows first. After --dry-run it returns
 // none. A wrong id is an error before any job is changed.
 func (a *App) selectJobs(
-	cmd *cobra.Command, c *userapi.Client, f *jobFilter, ids []string, s selection,
+	cmd *cobra.Command, c *userapi.Client, f *jobFilter, ids []string, s jobSelection,
 ) (jobs []userapi.Summary, err error) {
 	if !f.isSet() {
 		if jobs, err = a.findJobs(cmd.Context(), c, ids); err != nil || !f.dryRun {
@@ -150,7 +150,7 @@ func (a *App) selectJobs(
 }
 
 // announce shows on standard error what a command will do, and asks if it changes jobs.
-func (a *App) announce(f *jobFilter, jobs []userapi.Summary, s selection) error {
+func (a *App) announce(f *jobFilter, jobs []userapi.Summary, s jobSelection) error {
 	asks := s.confirm && !f.yes
 	if len(jobs) == 0 || a.quiet && !asks {
 		return nil

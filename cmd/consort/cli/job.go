@@ -445,7 +445,7 @@ func (a *App) abortJobs(cmd *cobra.Command, f *jobFilter, args []string) error {
 	defer c.Close()
 
 	hasEnded := func(j userapi.Summary) bool { return uws.Phase(j.Phase).Final() }
-	jobs, err := a.selectJobs(cmd, c, f, args, selection{verb: "abort", confirm: true, skip: hasEnded})
+	jobs, err := a.selectJobs(cmd, c, f, args, jobSelection{verb: "abort", confirm: true, skip: hasEnded})
 	if err != nil {
 		return err
 	}
@@ -478,7 +478,7 @@ func (a *App) deleteJobs(cmd *cobra.Command, f *jobFilter, args []string) error 
 	}
 	defer c.Close()
 
-	jobs, err := a.selectJobs(cmd, c, f, args, selection{verb: "delete", confirm: true})
+	jobs, err := a.selectJobs(cmd, c, f, args, jobSelection{verb: "delete", confirm: true})
 	if err != nil {
 		a.notify("No job was deleted.")
 		return err

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
 	"consort/shared/userapi"
 )
@@ -161,7 +161,7 @@ func (a *App) printSnapshot(staged io.Reader) error {
 func (a *App) placeNumbered(staged, dir, job, name string) (string, error) {
 	if dir == "" {
 		dir = "snapshots-" + a.system.possibleName(allowedName(job))
-		if err := createIgnoredFolder(dir, ownscript.SnapshotMarker); err != nil {
+		if err := createIgnoredFolder(dir, selection.SnapshotMarker); err != nil {
 			return "", err
 		}
 	}

@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/delivery"
@@ -44,7 +44,7 @@ Local files that would be overwritten are moved to .consort-replaced.`,
 			if err != nil {
 				return err
 			}
-			if err := createIgnoredFolder(to, ownscript.HomeMarker); err != nil {
+			if err := createIgnoredFolder(to, selection.HomeMarker); err != nil {
 				return err
 			}
 			return a.getHome(ctx, c, job.Home, &delivery.Delivery{Job: id, Dir: to, IsInProject: true})

@@ -36,7 +36,7 @@ never makes files expire earlier. "consort usage" shows which jobs expire next.`
 		}
 		defer c.Close()
 		isArchived := func(j userapi.Summary) bool { return j.Phase == string(uws.Archived) }
-		jobs, err := a.selectJobs(cmd, c, &f, args, selection{verb: "keep", confirm: true, skip: isArchived})
+		jobs, err := a.selectJobs(cmd, c, &f, args, jobSelection{verb: "keep", confirm: true, skip: isArchived})
 		if err != nil {
 			return err
 		}

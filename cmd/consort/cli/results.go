@@ -121,7 +121,7 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 	if !f.isSet() {
 		ids, names = names[:1], names[1:]
 	}
-	jobs, err := a.selectJobs(cmd, c, &f.jobFilter, ids, selection{verb: "download the results of"})
+	jobs, err := a.selectJobs(cmd, c, &f.jobFilter, ids, jobSelection{verb: "download the results of"})
 	if err != nil || f.dryRun {
 		return err
 	}

@@ -46,6 +46,8 @@ type scriptRun struct {
 	hasSent  bool
 	uploaded filelist.List // by the last upload
 
+	keepsRows bool // a sweep gets a new version, because of changed files that no row has read
+
 	plain      *definition.Bundle // the project's bundle before it was sealed
 	staysPlain bool
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/userapi"
@@ -47,11 +47,11 @@ func (r *scriptRun) fitUpload(missing filelist.List) error {
 	if !isLarge || r.yes || r.script.Earlier != nil {
 		return nil
 	}
-	leftOut, err := r.script.Trim(missing, ownscript.Amount{Bytes: largeBytes, Files: largeCount})
+	leftOut, err := r.script.Trim(missing, selection.Amount{Bytes: largeBytes, Files: largeCount})
 	if leftOut == nil {
 		return err
 	}
-	return r.beginAgain(ownscript.TooLargeWarning, leftOut, err)
+	return r.beginAgain(selection.TooLarge.Message(), leftOut, err)
 }
 
 // fitChanges goes on without the files that another program has written during the upload.
@@ -60,7 +60,7 @@ func (r *scriptRun) fitChanges() error {
 	if leftOut == nil {
 		return err
 	}
-	return r.beginAgain("Warning: left out, because another program is writing these files", leftOut, err)
+	return r.beginAgain(selection.Changing.Message(), leftOut, err)
 }
 
 // fitSites adapts the script to an older server, or to sites that would all refuse it.

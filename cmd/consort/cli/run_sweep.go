@@ -129,7 +129,7 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	}
 	r.script.IsEarlierOwn = r.signedSweeps().read(r.versionOf(earlier.Digest)) != ""
 	r.script.Rows.KeepTypes(earlier.Definition)
-	changed, err := r.makeNextVersion(ctx, earlier, folder)
+	changed, err := r.makeNextVersion(ctx, old, earlier, folder)
 	hasFailed := old.Counts.Ended() > old.Counts.Completed
 	if err == nil && r.project.Bundle.Digest == earlier.Digest && r.account.InPlace != nil && hasFailed {
 		r.flags.replace = false
@@ -142,12 +142,9 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 		return err == nil && r.project.Bundle.Digest == earlier.Digest, err
 	}
 
-	if name := r.account.Spooled; earlier.File(name) != nil && earlier.File(name).SHA256 != r.project.Bundle.File(name).SHA256 {
-		changed = append(changed, "the job script")
-	}
-	changed = append(otherChanges(earlier.Definition, r.project.Bundle.Definition), changed...)
-	if r.onlyFailed = slices.Equal(changed, []string{otherTypes}) && len(earlier.Definition.Inputs) == 0; r.onlyFailed {
-		return false, nil // whole numbers were refined, which changes nothing for the script
+	changed = append(r.changesBesideFiles(earlier), changed...)
+	if r.onlyFailed = isRefinement(changed, earlier); r.onlyFailed {
+		return false, nil
 	}
 	done := old.Counts.Completed + old.Counts.Running
 	return false, &advice{
@@ -161,37 +158,96 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 }
 
 // makeNextVersion makes the definition for a stored sweep, and returns the files that have changed. The sweep keeps the
-// defaults that it was created with, until the user asks for a new version.
-func (r *scriptRun) makeNextVersion(ctx context.Context, earlier *definition.Bundle, folder script.Folder) ([]string, error) {
-	if !r.again && !r.cmd.Flags().Changed("only-failed") {
-		aside, err := r.script.Continue(earlier, folder)
-		if err != nil {
-			return nil, err
-		}
-		changed := r.script.Compare(folder, r.flags.replace)
-		if err := r.makeProject(ctx); err != nil {
-			return nil, err
-		}
-
-		isSame := r.project.Bundle.Digest == earlier.Digest
-		if r.flags.replace && aside != nil && r.script.HasExtraFiles() { // its own rules would add these files too
-			isSame = false
-		}
-		if isSame && aside != nil {
-			r.asked.Warnf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
-				"--only-failed: %s", project.Some(aside))
-		}
-		if isSame || !r.flags.replace {
-			return changed, nil
-		}
+// defaults that it was created with, until it gets a new version.
+func (r *scriptRun) makeNextVersion(ctx context.Context, old *userapi.Sweep, earlier *definition.Bundle, folder script.Folder) ([]string, error) {
+	if r.again || r.cmd.Flags().Changed("only-failed") || r.keepsRows {
+		return r.renew(ctx, earlier, folder)
+	}
+	aside, err := r.script.Continue(earlier, folder)
+	if err != nil {
+		return nil, err
 	}
 
+	changes := r.script.Compare(folder, r.flags.replace)
+	if !r.flags.replace {
+		verdict, err := r.script.AskRows(ctx, r.c, old, folder, changes)
+		if err == nil && verdict.IsUnread {
+			err = r.tryToKeepRows(ctx, earlier, folder, changes)
+		}
+		if err != nil || r.keepsRows {
+			return nil, err
+		}
+		changes.Edits = slices.Compact(slices.Sorted(slices.Values(append(changes.Edits, verdict.Read...))))
+	}
+	if changes.Edits == nil {
+		r.script.KeepStored(folder, changes)
+	}
+	if err := r.makeProject(ctx); err != nil {
+		return nil, err
+	}
+
+	isSame := r.project.Bundle.Digest == earlier.Digest
+	if r.flags.replace && aside != nil && r.script.HasExtraFiles() { // its own rules would add these files too
+		isSame = false
+	}
+	if isSame && aside != nil {
+		r.asked.Warnf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
+			"--only-failed: %s", project.Some(aside))
+	}
+	if isSame || !r.flags.replace {
+		return changes.Edits, nil
+	}
+	return r.renew(ctx, earlier, folder)
+}
+
+// renew makes a version with today's files and defaults, and returns the files that differ.
+func (r *scriptRun) renew(ctx context.Context, earlier *definition.Bundle, folder script.Folder) ([]string, error) {
 	r.script.NextVersion(earlier, r.onlyFailed)
 	if err := r.script.Renew(); err != nil {
 		return nil, err
 	}
-	changed := r.script.Compare(folder, true)
-	return changed, r.makeProject(ctx)
+	changes := r.script.Compare(folder, true)
+	if changes.Edits == nil {
+		r.script.KeepStored(folder, changes)
+	}
+	return changes.Edits, r.makeProject(ctx)
+}
+
+// tryToKeepRows acts like --only-failed after changes that no row has read, unless more than files has changed.
+func (r *scriptRun) tryToKeepRows(ctx context.Context, earlier *definition.Bundle, folder script.Folder, unread ownscript.Changes) error {
+	differing, err := r.renew(ctx, earlier, folder)
+	if err != nil {
+		return err
+	}
+	others := r.changesBesideFiles(earlier)
+	if others != nil && !isRefinement(others, earlier) {
+		_, err := r.script.Continue(earlier, folder)
+		return err
+	}
+
+	r.keepsRows = true
+	r.onlyFailed = true
+	r.notify("No row has read these changed files, so the completed rows stay, and other rows get the new versions: %s",
+		project.Some(unread.All()))
+	if added := slices.DeleteFunc(differing, unread.Has); len(added) > 0 {
+		r.asked.Warnf("Warning: the completed rows have run without these files, which other rows get; if the script "+
+			"looks for them, add --again: %s", project.Some(added))
+	}
+	return nil
+}
+
+// changesBesideFiles names what differs between the definition and an earlier version, except for their folders.
+func (r *scriptRun) changesBesideFiles(earlier *definition.Bundle) []string {
+	changed := otherChanges(earlier.Definition, r.project.Bundle.Definition)
+	if name := r.account.Spooled; earlier.File(name) != nil && earlier.File(name).SHA256 != r.project.Bundle.File(name).SHA256 {
+		changed = append(changed, "the job script")
+	}
+	return changed
+}
+
+// isRefinement reports whether only whole numbers were refined, which changes nothing for the script.
+func isRefinement(changed []string, earlier *definition.Bundle) bool {
+	return slices.Equal(changed, []string{otherTypes}) && len(earlier.Definition.Inputs) == 0
 }
 
 const otherTypes = "the types of the values that vary"

@@ -72,14 +72,14 @@ all sharing.`,
 	return cmd
 }
 
-func (f shareFlags) selection() selection {
+func (f shareFlags) selection() jobSelection {
 	switch {
 	case f.stop:
-		return selection{verb: "stop sharing", confirm: true}
+		return jobSelection{verb: "stop sharing", confirm: true}
 	case f.link, f.namesReaders():
-		return selection{verb: "share", confirm: true}
+		return jobSelection{verb: "share", confirm: true}
 	}
-	return selection{verb: "show the readers of"}
+	return jobSelection{verb: "show the readers of"}
 }
 
 // sharedJob is what "consort job share" prints about a job: a new link, the readers, or neither.

@@ -53,7 +53,7 @@ func (a *App) waitForJobs(cmd *cobra.Command, f *jobFilter, args []string, limit
 	}
 	defer c.Close()
 
-	found, err := a.selectJobs(cmd, c, f, args, selection{verb: "wait for"})
+	found, err := a.selectJobs(cmd, c, f, args, jobSelection{verb: "wait for"})
 	if err != nil || f.dryRun {
 		return err
 	}

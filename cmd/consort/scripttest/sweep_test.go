@@ -1,6 +1,8 @@
 package scripttest
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"consort/shared/testenv"
@@ -52,4 +54,52 @@ func TestRefinedSweepInPython(t *testing.T) {
 	u.ok("consort run --name scan --each phase=1,2,2.5 fit.sh {phase}", "new jobs for 1 row")
 	u.ok(testenv.Python(t)+` -c 'import consort; print(consort.connect().sweep("scan").table()["chi2"].sum())'`,
 		"5.5")
+}
+
+// TestManuscriptAndSweep edits files that the rows of a finished sweep have read, and others.
+func TestManuscriptAndSweep(t *testing.T) {
+	testenv.Need(t, "git")
+	u := atDev(t)
+	u.ok(`git init -q ~/study; cd ~/study; mkdir paper obs work; echo intro >paper/ms.tex; echo 1 >obs/flux; echo a >notes
+		echo 'cat obs/flux >out; if [ $1 = 5 ]; then cat notes >>out; fi' >row.sh; git add .`)
+	grid := func(rows string) string {
+		return "cd ~/study; consort run --name grid --each s=" + rows + " row.sh {s}"
+	}
+	const edit = "echo more >>~/study/paper/ms.tex; "
+	u.ok(grid("1,2"))
+	u.ok(edit+grid("1,2,3"), "new jobs for 1 row", "No row has read these changed files", ": paper/ms.tex\n")
+	u.ok(edit+"echo b >~/study/notes; "+grid("5")+"; cat grid/5/out", "new jobs for 1 row", "1\nb\n")
+	u.ok(edit+"touch ~/study/paper/ms.pdf; "+grid("1,2"), "nothing is missing", "add --again: paper/ms.pdf\n")
+
+	// Only a row of an older version, which this command lacks, has read the notes.
+	u.want(125, "echo c >~/study/notes; "+grid("6"), "has changed: notes\n")
+	u.want(125, "echo b >~/study/notes; "+edit+strings.Replace(grid("6"), "row.sh", "--env A=1 row.sh", 1), "has changed: ")
+	u.want(125, "echo 2 >~/study/obs/flux; "+grid("6"), "obs/flux")
+
+	// The path is in a configuration file, so the script does not mention the data above the working directory.
+	u.ok(`cd ~/study/work; echo ../obs/flux >config; echo 'cat $(cat config) >out' >fit.sh`)
+	const fit = "cd ~/study/work; consort run --name fit --each s=1,%d fit.sh {s}"
+	u.ok(fmt.Sprintf(fit, 2))
+	u.ok(edit+fmt.Sprintf(fit, 3), "new jobs for 1 row", ": ../paper/ms.tex\n")
+	u.want(125, "echo 3 >~/study/obs/flux; "+fmt.Sprintf(fit, 4), "has changed: ../obs/flux\n")
+}
+
+// TestManuscriptHidesNoOtherChange edits an unread file together with something else that must stop a sweep.
+func TestManuscriptHidesNoOtherChange(t *testing.T) {
+	u := atDev(t)
+	u.ok(`mkdir in; echo 1 | tee in/a in/b ms.tex; echo 'cat $1 >out' >do.sh; printf 'row,x\nfirst,1\n' >~/rows.csv`)
+	const edit = "echo more >>ms.tex; "
+	const files = "consort run --name files -d ~/files --each f=@'in/*' do.sh {f}"
+	u.ok(files)
+	u.ok(edit+"echo 3 >in/c; "+files, "new jobs for 1 row")
+	u.want(125, edit+"echo 2 >in/a; "+files, "has changed: ms.tex\n")
+
+	const table = "consort run --name table -d ~/table --rows ~/rows.csv echo {x}"
+	u.ok(table)
+	u.ok(edit+"echo second,2 >>~/rows.csv; "+table, "new jobs for 1 row")
+	u.want(125, edit+"sed -i s/first,1/first,7/ ~/rows.csv; "+table, "has changed: ms.tex\n")
+
+	const waits = "consort run --detach --site nowhere --name waits --each a=1,2 do.sh {a}"
+	u.ok(waits)
+	u.want(125, edit+waits, "has changed: ms.tex\n")
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
 )
 
@@ -30,8 +31,8 @@ var (
 	ofSystem = regexp.MustCompile(`^/[^/]*/?$|^/(dev|proc|sys|etc|bin|sbin|lib|lib64|usr/(s?bin|lib|lib64|include))/`)
 )
 
-// readArguments adds the arguments to the command, and the files that they name to the folder.
-func (s *Script) readArguments(ctx context.Context) error {
+// readArguments adds the arguments to the command, and notes the files that they name.
+func (s *Script) readArguments(context.Context) error {
 	for _, word := range s.Words[1:] {
 		if !utf8.ValidString(word) {
 			return fmt.Errorf("the argument %q is not UTF-8", word)
@@ -46,14 +47,14 @@ func (s *Script) readArguments(ctx context.Context) error {
 			continue
 		}
 
-		if err := s.readArgument(ctx, before, value); err != nil {
+		if err := s.readArgument(before, value); err != nil {
 			return err
 		}
 	}
 	return s.Rows.checkUse(s.Templates(), s.Notef)
 }
 
-func (s *Script) readArgument(ctx context.Context, before, value string) error {
+func (s *Script) readArgument(before, value string) error {
 	paths := []string{value}
 	if !s.exists(s.relative(value)) && !extension.MatchString(value) {
 		paths = strings.Split(value, ",")
@@ -69,7 +70,7 @@ func (s *Script) readArgument(ctx context.Context, before, value string) error {
 		case found != nil:
 			paths[i] = found[0]
 		case err == nil:
-			paths[i], err = s.readPath(ctx, typed)
+			paths[i], err = s.readPath(typed)
 		}
 		if err != nil {
 			return err
@@ -94,14 +95,17 @@ func leavesFolder(typed string) bool {
 	return filepath.IsAbs(typed) || slices.Contains(strings.Split(filepath.ToSlash(typed), "/"), "..")
 }
 
-// readPath adds what a text names if it is a path, and returns the text for the site. It can have placeholders.
-func (s *Script) readPath(ctx context.Context, typed string) (string, error) {
+// readPath notes what a text names if it is a path, and returns the text for the site. It can have placeholders.
+func (s *Script) readPath(typed string) (string, error) {
 	if typed == "" || strings.Contains(typed, "://") || s.isOtherText(typed) {
 		return typed, nil
 	}
 	forSite := typed
 	if p := s.relative(typed); leavesFolder(typed) {
 		if filepath.IsAbs(p) || filepath.IsAbs(typed) && (s.isExcluded(p) || s.isOfSite(typed, p)) {
+			if s.isExcluded(p) {
+				s.pass(p, selection.Excluded)
+			}
 			s.note(ofSite, typed)
 			return typed, nil
 		}
@@ -119,7 +123,7 @@ func (s *Script) readPath(ctx context.Context, typed string) (string, error) {
 	for text := range s.Rows.instances(forSite) {
 		if filepath.IsAbs(text) {
 			s.note(ofSite+" (to upload a row's file, write @ before its path)", text)
-		} else if err := s.addArgument(ctx, text, forSite == typed); err != nil {
+		} else if err := s.nameArgument(text, forSite == typed); err != nil {
 			return "", err
 		}
 	}
@@ -149,18 +153,21 @@ func (s *Script) isOfSite(typed, p string) bool {
 	return project.LevelsUp(p) > 0 && (project.IsAncestor(p) || ofSystem.MatchString(typed) || !s.exists(path.Dir(fixed)))
 }
 
-func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) error {
+func (s *Script) nameArgument(text string, isAsTyped bool) error {
 	p := s.relative(text)
-	found := s.glob(p)
+	found := s.dir().Glob(p)
 	if found == nil {
 		found = []string{extension.ReplaceAllString(p, "")}
 	}
+	why := selection.Named
+	if strings.ContainsAny(text, "*?") {
+		why = selection.Matched
+	}
+
 	for _, p := range found {
 		switch {
 		case p == "." && s.OnlyNamed:
-			if err := s.addWorkingDir(ctx); err != nil {
-				return err
-			}
+			s.names = append(s.names, selection.WorkingDir)
 		case p == "." || p == "":
 		case project.IsAncestor(p):
 			s.Origin.Named = append(s.Origin.Named, p)
@@ -169,15 +176,13 @@ func (s *Script) addArgument(ctx context.Context, text string, isAsTyped bool) e
 					"the files that the job needs with --with", p)
 			}
 		case s.isExcluded(p):
+			s.pass(p, selection.Excluded)
 			s.Origin.Named = append(s.Origin.Named, p)
 		default:
-			if s.ignored[p] && strings.ContainsAny(text, "*?") {
-				s.note("Warning: git ignores these files, but they are uploaded because an argument matches them", p)
-			}
 			if project.LevelsUp(p) > 0 && isAsTyped {
 				s.note(kept, text)
 			}
-			if err := s.addNamed(ctx, p); err != nil {
+			if err := s.name(p, why); err != nil {
 				return err
 			}
 		}

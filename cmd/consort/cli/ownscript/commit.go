@@ -54,7 +54,7 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 		}
 	}
 
-	ignored, err := listIgnored(ctx, top)
+	ignored, err := project.ListIgnored(ctx, top)
 	if err != nil {
 		return false, err
 	}
@@ -85,7 +85,7 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 	return false, nil
 }
 
-// isAmongIgnored reports whether the result of listIgnored has a path, or a link or directory above it.
+// isAmongIgnored reports whether the result of project.ListIgnored has a path, or a link or directory above it.
 func isAmongIgnored(ignored []string, p string) bool {
 	for entry := range project.WithFolders(p) {
 		_, isFile := slices.BinarySearch(ignored, entry)

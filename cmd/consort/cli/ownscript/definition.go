@@ -176,7 +176,7 @@ func (s *Script) document() table {
 func (s *Script) namedFiles() map[string]string {
 	named := map[string]string{}
 	for _, p := range s.given {
-		if f := s.files[p]; f != nil && f.SHA256 != "" && len(named) < definition.MaxScriptFiles {
+		if f := s.files.File(p); f.SHA256 != "" && len(named) < definition.MaxScriptFiles {
 			named[s.stored(p)] = f.SHA256
 		}
 	}

@@ -173,7 +173,7 @@ func TestImageIsNoFileOfTheFolder(t *testing.T) {
 	image := "scripts/x.sif=" + strings.Repeat(" ", 32) + "SIF_MAGIC\x0001\x0002"
 	s, _ := readWithLists(t, Command{Image: "x.sif"}, image, "scripts/requirements.txt")
 	locked := definitionOf(t, s).Definition.Lock.All()
-	if len(locked) != 1 || locked[0].File != "x.sif" || s.files["x.sif"] != nil {
+	if len(locked) != 1 || locked[0].File != "x.sif" || s.files.Has("x.sif") {
 		t.Errorf("want x.sif only in the lock, which has %v; the folder has:\n%s", locked, s.Folder.Text())
 	}
 }

@@ -112,7 +112,7 @@ func (s *Script) warnOfVariables(isNamed map[string]bool, isUntrusted bool) {
 
 // readsVariable reports whether a script uses a variable before it sets it.
 func readsVariable(text []byte, name string) bool {
-	if !utf8.ValidString(name) || !hasWord(text, name) && !strings.Contains(string(text), "$"+name) {
+	if !utf8.ValidString(name) || !project.HasWord(text, name) && !strings.Contains(string(text), "$"+name) {
 		return strings.Contains(string(text), "${"+name+"-")
 	}
 	quoted := regexp.QuoteMeta(name)

@@ -60,7 +60,6 @@ func TestWhatTheProjectAdds(t *testing.T) {
 	type byPath = map[string]string
 	const ignoresOut = "git init -q; echo out/ >.gitignore"
 	data := inRepository("mkdir data; touch data/a; echo '*.big' >.gitignore")
-	store := byPath{"out/m.zarr/.zarray": "{}", "out/m.zarr/0": "1"}
 
 	for _, c := range []struct {
 		name, files string
@@ -71,22 +70,8 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		lacksData   bool
 	}{
 		{name: "tracked", files: data, sent: "../data/, ../data/a"},
-		{name: "hidden", files: inRepository("touch .env"), note: "hidden; if the job needs it, add it with --with: ../.env"},
-		{
-			name: "untracked and ignored", files: data + "mkdir -p fig/png; touch data/b.big private", lacksData: true,
-			sent: "../data/, ../data/a, ../fig/, ../fig/png/", note: "not in git; if the job needs it, add it with --with: ../data/b.big, ../private",
-		},
-		{name: "without", files: data, command: Command{Without: []string{"../data"}}, lacksData: true},
 		{name: "home is no project", files: "cd; git init -q; touch a; git add a"},
 		{name: "no repository", files: "touch ../a"},
-		{
-			name: "links above", files: inRepository("touch a ../private; ln -s a near; ln -s ../private far; ln -s . loop"),
-			sent: "../a, ../near", note: "../far", lacksData: true,
-		},
-		{name: "link to a hidden file", files: inRepository("touch .env; ln -s .env a"), lacksData: true},
-		{name: "link to an archive", files: "git init -q ..; mkdir -p ~/far/x; ln -s ~/far ..", sent: "../far/", lacksData: true},
-		{name: "no journal", files: inRepository("touch lab") + "touch lab-journal", sent: "../lab", lacksData: true},
-		{name: "metadata of a package", files: inRepository("echo '*.egg-info' >.gitignore; mkdir {.,work}/p.egg-info")},
 		{
 			name: "modules in PYTHONPATH", command: Command{Words: []string{"a.py"}, Env: []string{"PYTHONPATH=../lib"}},
 			files: `git init -q ..; echo import new, keys, far >a.py; mkdir ../lib; cd ../lib
@@ -109,24 +94,12 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		},
 		{name: "login in pip.conf", files: inRepository("echo 'index-url = https://u:key@example.org/s' >pip.conf"),
 			sent: "../pip.conf", note: "../pip.conf"},
-		{name: "deleted but tracked", files: data + "rm data/a", sent: "../data/"},
 		{
 			name: "program for macOS above", files: inRepository(`printf '\xcf\xfa\xed\xfe' >model; echo model >work/m.sh`),
 			command: Command{Words: []string{"m.sh"}}, sent: "../model, m.sh", note: "built for macOS",
 		},
-		{name: "ignored subdirectories", files: ignoresOut + "; mkdir -p out/a/b", sent: "out/, out/a/, out/a/b/"},
 		{name: "produced", files: ignoresOut, produced: byPath{"out/a/b": "1"}, sent: "out/, out/a/, out/a/b", note: "files: out/a/b"},
 		{name: "produced above", files: "git init -q ..", produced: byPath{".consort-above/1/a": "1"}, sent: "../a"},
-		{
-			name: "produced and edited", files: ignoresOut, produced: byPath{"out/a": "1", "out/b": "1"}, then: "printf 2 >out/b",
-			sent: "out/, out/a", note: editedProduct + ": out/b", lacksData: true,
-		},
-		{name: "produced store", files: ignoresOut, produced: store, sent: "out/, out/m.zarr/, out/m.zarr/.zarray, out/m.zarr/0"},
-		{name: "half of a store", files: ignoresOut, produced: store, then: "touch out/m.zarr/1", sent: "out/", lacksData: true},
-		{
-			name: "database with a new journal", files: ignoresOut, produced: byPath{"out/r.db": "SQLite format 3"},
-			then: "touch out/r.db-wal", sent: "out/, out/r.db, out/r.db-wal",
-		},
 		{
 			name: "own output with --reuse", files: ignoresOut, produced: byPath{"out/a": "1"}, command: Command{IsRepeatable: true},
 			sent: "out/", lacksData: true,
@@ -157,7 +130,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		{
 			name: "only a named shell script", command: Command{OnlyNamed: true, Words: []string{"a.sh"}},
 			files: `printf '%s\n' '. ./b.sh' 'if :; then source c.sh; fi' '. "$(dirname "$0")/d.sh"' '. $MORE' >a.sh; touch {b..e}.sh`,
-			sent:  "a.sh, b.sh, c.sh, d.sh", note: unknownSource + ": $MORE",
+			sent:  "a.sh, b.sh, c.sh, d.sh", note: unknownSource.Text + ": $MORE",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -172,7 +145,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 			if got := sentPaths(s); got != c.sent {
 				t.Errorf("sent %q, want %q", got, c.sent)
 			}
-			if !strings.Contains(p.notes, c.note) || c.note == "" && !c.lacksData && strings.Contains(p.notes, notSent) {
+			if !strings.Contains(p.notes, c.note) || c.note == "" && !c.lacksData && strings.Contains(p.notes, "Not uploaded") {
 				t.Errorf("got the notes %q, want %q", p.notes, c.note)
 			}
 		})
@@ -223,16 +196,8 @@ func TestWhichChangesStopASweep(t *testing.T) {
 
 	s := p.mustRead(command)
 	s.IsEarlierOwn = true
-	if got, want := s.Compare(stored, false), []string{"../m.c", "../p.cfg"}; !slices.Equal(got, want) {
+	if got, want := s.Compare(stored, false).Edits, []string{"../m.c", "../p.cfg"}; !slices.Equal(got, want) {
 		t.Errorf("the sweep is stopped by %q, want %q", got, want)
-	}
-}
-
-func TestEmptyDirectoriesAreLimited(t *testing.T) {
-	p := newProject(t, "git init -q ..; mkdir -p ../a/{1..1000} ../b/{1..100} ../figures/png")
-	s := p.mustRead(Command{})
-	if len(s.files) > maxEmptyDirs+2*minEmptyDirs || s.files["../figures/png"] == nil || !strings.Contains(p.notes, "../a, ../b") {
-		t.Errorf("got %d directories and %q, want about %d with ../figures/png, and a warning", len(s.files), p.notes, maxEmptyDirs)
 	}
 }
 
@@ -253,22 +218,6 @@ func TestParallelStepsShareTheRecord(t *testing.T) {
 	}
 }
 
-func TestLargestGroupIsLeftOut(t *testing.T) {
-	const files = "mkdir big small; seq 100 >big/1; seq 2 >big/2; seq 3 >big/read.py; seq 4 >small/1; seq 5 >work/a"
-	for limit, want := range map[int64]string{1000: "", 100: "../big/1 ../big/2", 5: ""} {
-		s := newProject(t, inRepository(files)).mustRead(Command{})
-		all := slices.Sorted(maps.Keys(s.files))
-		if _, err := s.Trim(slices.Collect(maps.Values(s.Contents())), Amount{Bytes: limit, Files: 100}); err != nil {
-			t.Fatal(err)
-		}
-
-		leftOut := slices.DeleteFunc(all, func(p string) bool { return s.files[p] != nil })
-		if got := strings.Join(leftOut, " "); got != want {
-			t.Errorf("with a limit of %d bytes, left out %q, want %q", limit, got, want)
-		}
-	}
-}
-
 func TestStoredSweepKeepsItsFiles(t *testing.T) {
 	p := newProject(t, "echo 'sh ../lib.sh' >a.sh; touch ../lib.sh")
 	command := Command{Words: []string{"a.sh"}, Sweep: "scan", Key: "ed25519:" + strings.Repeat("A", 43)}
@@ -285,7 +234,9 @@ func TestStoredSweepKeepsItsFiles(t *testing.T) {
 		if _, err := s.Continue(bundleOf(stored), stored.Folder); err != nil {
 			t.Fatal(err)
 		}
-		if changed := s.Compare(stored.Folder, true); changed != nil || bundleOf(s).Digest != bundleOf(stored).Digest {
+		changes := s.Compare(stored.Folder, true)
+		s.KeepStored(stored.Folder, changes)
+		if changes.Edits != nil || bundleOf(s).Digest != bundleOf(stored).Digest {
 			t.Errorf("the sweep with %q has a new version with %q, want the same", sentPaths(stored), sentPaths(s))
 		}
 		return s
@@ -299,7 +250,7 @@ func TestStoredSweepKeepsItsFiles(t *testing.T) {
 	}
 
 	forged := append(slices.Clone(s.Folder), script.File{Entry: filelist.Entry{Path: script.AbovePath(1, "planted")}})
-	if changed := p.mustRead(command).Compare(forged, false); len(changed) != 1 {
+	if changed := p.mustRead(command).Compare(forged, false).Edits; len(changed) != 1 {
 		t.Errorf("a file that only the server lists gives the changes %q, want that file", changed)
 	}
 

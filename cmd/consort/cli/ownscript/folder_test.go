@@ -82,20 +82,12 @@ func TestWhatIsSent(t *testing.T) {
 		arguments   []string // in the definition; nil: not checked
 		note        string
 	}{
-		{name: "plain files", files: "mkdir d e; echo 1 | tee 'a b.txt' d/f; touch empty", sent: "a b.txt, d/, d/f, e/, empty"},
-		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden; if the job needs it, add it with --with: .env"},
-		{name: "caches", files: "mkdir __pycache__; touch a __pycache__/a.pyc .DS_Store", sent: "a"},
-		{name: "virtual environment", files: "mkdir v; touch a v/pyvenv.cfg", sent: "a", note: "virtual environment: v"},
-		{name: "ignored by git", files: "git init -q; " + ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
-		{name: "ignored without a repository", files: ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
 		{
 			name: "ignored but named", files: ignored, command: Command{Words: []string{"cat", "--in=x.dat"}},
 			sent: "a, plots/, raw/, x.dat", arguments: []string{"--in=x.dat"},
 		},
 		{name: "with", files: ignored, command: Command{With: []string{"y.dat"}}, sent: "a, plots/, raw/, y.dat"},
-		{name: "without", files: "mkdir d; touch a big.log d/b.log", command: Command{Without: []string{"*.log"}}, sent: "a, d/"},
 		{name: "without a match", files: "touch a", command: Command{Without: []string{"b"}}, sent: "a", note: "matches no file"},
-		{name: "directory of the results", files: "mkdir out; touch a out/b", command: Command{Results: "out"}, sent: "a"},
 		{
 			name: "file above", files: data, command: Command{Words: []string{"cat", "../data/x"}},
 			sent: "../data/, ../data/x", arguments: []string{"../data/x"}, note: "also work at the site: ../data/x",
@@ -125,13 +117,6 @@ func TestWhatIsSent(t *testing.T) {
 			command: Command{With: []string{"~/.config"}}, secrets: []string{"token", "../../.config/key.pem"},
 			sent: "../../.config/, ../../.config/other", note: "your key or a token",
 		},
-		{
-			name: "symbolic links", sent: "../common/, common/, common/a, link",
-			files: `git init -q ..; echo 'secret*' >../.gitignore; mkdir ../common; touch ../common/{a,secret,.env}
-				ln -s ../common .; ln -s ../common/a link`,
-		},
-		{name: "link and its target", files: "mkdir -p far/raw; ln -s far/raw .", sent: "far/, far/raw/, raw/", note: "raw and far/raw"},
-		{name: "no regular files", files: "ln -s none broken; ln -s . loop; mkfifo pipe", note: "broken, loop, pipe"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newProject(t, c.files)

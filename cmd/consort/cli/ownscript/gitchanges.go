@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/filestamp"
@@ -24,7 +25,7 @@ import (
 
 // listStaged returns the flags, the mode and the object of each tracked path.
 func listStaged(ctx context.Context, top string) (map[string]string, error) {
-	lines, err := listFiles(ctx, top, nil, "--stage", "-v")
+	lines, err := project.ListFiles(ctx, top, nil, "--stage", "-v")
 	staged := make(map[string]string, len(lines))
 	for _, line := range lines {
 		version, p, _ := strings.Cut(line, "\t")
@@ -53,12 +54,12 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 		local := filepath.Join(top, p)
 		shown := s.Origin.Shown(local)
 		isRegular := strings.HasPrefix(staged[p], "H 100") && s.withoutLinks(shown) == filepath.Join(realTop, p)
-		if f := s.files[shown]; f != nil && isRegular {
-			if verdict := s.Origin.Hashes.GitVerdict(local, f.info); verdict.Staged == basis+staged[p] {
+		if f := s.files.File(shown); s.files.Has(shown) && isRegular {
+			if verdict := s.Origin.Hashes.GitVerdict(local, f.Info); verdict.Staged == basis+staged[p] {
 				changed[p] = changed[p] || verdict.Differs
 				continue
 			}
-			hashed[p] = f.info
+			hashed[p] = f.Info
 		}
 		unknown[entry] = true
 	}
@@ -111,7 +112,7 @@ func listUncommitted(ctx context.Context, top string) (map[string]bool, error) {
 	out, err := exec.CommandContext(ctx, "git", "-C", top, "-c", "core.fsmonitor=",
 		"diff-index", "--cached", "--name-only", "-z", "--no-renames", "--ignore-submodules=dirty", "HEAD", "--").Output()
 	paths := map[string]bool{}
-	for _, p := range splitAtNUL(out) {
+	for _, p := range project.SplitAtNUL(out) {
 		paths[p] = true
 	}
 	return paths, err
@@ -129,7 +130,7 @@ func listEdited(ctx context.Context, top string, paths []string) (map[string]boo
 	words := []string{"-C", top, "--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor="}
 	config := exec.CommandContext(ctx, "git", "-C", top, "config", "-z", "--name-only", "--get-regexp", `^filter\.`)
 	filters, _ := config.Output() // it fails if there are none
-	for _, key := range splitAtNUL(filters) {
+	for _, key := range project.SplitAtNUL(filters) {
 		if strings.Contains(key, "=") {
 			return nil, errors.New(`the name of a filter in your git configuration contains "=", which Consort ` +
 				"does not support")
@@ -142,7 +143,7 @@ func listEdited(ctx context.Context, top string, paths []string) (map[string]boo
 		words = append(words, paths...)
 	}
 	out, err := exec.CommandContext(ctx, "git", words...).Output()
-	for _, line := range splitAtNUL(out) {
+	for _, line := range project.SplitAtNUL(out) {
 		if isOnlyStaged := line[1] == ' '; !isOnlyStaged {
 			edited[path.Clean(line[len("XY "):])] = true
 		}

@@ -2,26 +2,11 @@ package ownscript
 
 import (
 	"context"
-	"errors"
-	"io"
-	"io/fs"
 	"os"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/filelist"
 )
-
-// hash fills in the content of a file, which is read only if it may have changed since an earlier command.
-func (s *Script) hash(ctx context.Context, f *file, local string) (err error) {
-	f.Content, err = s.Origin.Hashes.Hash(ctx, local, f.info)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		f.isUnread = true
-		return nil
-	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errChanged(local)
-	}
-	return err
-}
 
 // hashImage implements solve.Project.HashImage.
 func (s *Script) hashImage(ctx context.Context, local string) (sha256 string, size int64, _ error) {
@@ -31,13 +16,26 @@ func (s *Script) hashImage(ctx context.Context, local string) (sha256 string, si
 	}
 	content, err := s.Origin.Hashes.Hash(ctx, local, info)
 	s.Origin.Hashes.Save()
-	s.imageSHA256 = content.SHA256
+	s.image = history.ContentOf(info, content.SHA256)
 	return content.SHA256, info.Size(), err
+}
+
+// contentOf describes a file that this machine reads for the job. The SHA-256 is empty if the file cannot be read.
+func (s *Script) contentOf(ctx context.Context, p string) history.Content {
+	if p == s.Image && s.image.SHA256 != "" {
+		return s.image
+	}
+	info, err := os.Stat(s.local(p))
+	if err != nil || !info.Mode().IsRegular() {
+		return history.Content{}
+	}
+	content, _ := s.Origin.Hashes.Hash(ctx, s.local(p), info)
+	return history.ContentOf(info, content.SHA256)
 }
 
 // ForgetHashes makes the next command read some files and the image again, because their hashes may be wrong.
 func (s *Script) ForgetHashes(files filelist.List) {
-	hashes := map[string]bool{s.imageSHA256: true}
+	hashes := map[string]bool{s.image.SHA256: true}
 	for _, e := range files {
 		hashes[e.SHA256] = true
 	}

@@ -47,10 +47,9 @@ func (s *Script) Inputs(ctx context.Context, more ...string) *history.Inputs {
 		in.Index = append(in.Index, s.local(script.ResultPath(s.Origin.Directory, stored)))
 	}
 
-	disk := history.NewDisk(s.Origin.Hashes)
 	defer s.Origin.Hashes.Save()
 	for _, p := range slices.Concat(more, s.dependencyFiles()) {
-		if content := disk.Content(ctx, s.local(p)); content.SHA256 != "" {
+		if content := s.contentOf(ctx, p); content.SHA256 != "" {
 			in.Files[s.local(p)] = history.Input{Content: content, Access: script.Read}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -117,7 +118,7 @@ func (s *Script) readSiteScript() error {
 
 func (s *Script) isNamedByWith(p string) bool {
 	return slices.ContainsFunc(s.With, func(typed string) bool {
-		found := s.glob(s.relative(config.ExpandHome(typed)))
+		found := s.dir().Glob(s.relative(config.ExpandHome(typed)))
 		return slices.ContainsFunc(found, func(named string) bool { return named == "." || project.IsWithin(p, named) })
 	})
 }
@@ -247,12 +248,12 @@ func (s *Script) noteUnsent(typed string) {
 		return
 	}
 	if s.isFile(typed) && !s.isNamedByWith(s.relative(typed)) {
-		s.note(ofCluster, typed)
+		s.notes.Add(ofCluster, typed)
 	}
 }
 
-const ofCluster = "Warning: the job uses the cluster's versions of these files; to upload your local versions, " +
-	"name them with --with"
+var ofCluster = selection.Urgent("Warning: the job uses the cluster's versions of these files; to upload your local versions, " +
+	"name them with --with")
 
 func (s *Script) beginCommandInPlace() error {
 	j := &s.job
@@ -322,7 +323,7 @@ func (s *Script) spool(context.Context) error {
 	return nil
 }
 
-// checkEdits refuses files of --with that would land outside the job's directory, and notes the private ones.
+// checkEdits refuses files of --with that would land outside the job's directory.
 func (s *Script) checkEdits(context.Context) error {
 	for _, p := range s.Origin.Named {
 		if project.LevelsUp(p) > 0 {
@@ -331,9 +332,12 @@ func (s *Script) checkEdits(context.Context) error {
 				p, s.Origin.InPlace)
 		}
 	}
+	return nil
+}
 
-	isClosed := func(p string) bool { return s.files[p] != nil && s.files[p].info.Mode()&0o077 == 0 }
-	for p := range s.files {
+func (s *Script) notePrivateEdits(context.Context) error {
+	isClosed := func(p string) bool { return s.files.Has(p) && s.files.File(p).Info.Mode()&0o077 == 0 }
+	for p := range s.files.All() {
 		if slices.ContainsFunc(slices.Collect(project.WithFolders(p)), isClosed) {
 			s.inPlace.Private = append(s.inPlace.Private, p)
 		}

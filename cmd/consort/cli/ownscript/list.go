@@ -2,64 +2,19 @@ package ownscript
 
 import (
 	"cmp"
-	"context"
-	"fmt"
-	"maps"
 	"runtime"
 	"slices"
-
-	"golang.org/x/sync/errgroup"
+	"strings"
 
 	"consort/cmd/consort/cli/project"
-	"consort/shared/config"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/filelist"
 	"consort/shared/script"
 )
 
-// hashFiles reads the files that may have changed, and makes Folder.
-func (s *Script) hashFiles(ctx context.Context) error {
-	var size int64
-	unknown := map[string]*file{}
-	for p, f := range s.files {
-		if f.info.IsDir() || f.SHA256 != "" {
-			continue
-		}
-		if content, ok := s.Origin.Hashes.Lookup(s.local(p), f.info); ok {
-			f.Content = content
-			continue
-		}
-		unknown[p] = f
-		size += f.info.Size()
-	}
-	if size > 1e9 {
-		s.Notef("Reading %s to find out which files need uploading.", config.Size(size).Text())
-	}
-
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(runtime.NumCPU())
-	for p, f := range unknown {
-		work.Go(func() error {
-			err := s.hash(ctx, f, s.local(p))
-			if err != nil && s.extras[p] != nil {
-				f.isUnread = true
-				return ctx.Err()
-			}
-			return err
-		})
-	}
-	if err := work.Wait(); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(slices.Collect(maps.Values(s.files)), func(f *file) bool { return f.isUnread }) {
-		if _, err := s.LeaveOutVanished(); err != nil {
-			return err
-		}
-	}
-	return s.describe()
-}
-
-// describe derives Folder, the source and the platform from the files. It is repeated when these change.
-func (s *Script) describe() error {
+// use makes a list the files of the job, and derives Folder, the source and the platform from it.
+func (s *Script) use(list *selection.List) error {
+	s.files = list
 	s.listFolder()
 	if _, err := s.Folder.List(); err != nil {
 		return err
@@ -70,10 +25,6 @@ func (s *Script) describe() error {
 	return s.checkPrograms()
 }
 
-func errChanged(p string) error {
-	return fmt.Errorf("%s changed while it was being read; try again", p)
-}
-
 func (s *Script) listFolder() {
 	s.Folder = nil
 	clear(s.Origin.Sent)
@@ -82,14 +33,14 @@ func (s *Script) listFolder() {
 	}
 
 	for _, p := range s.oldestFirst() {
-		f := s.files[p]
+		f := s.files.File(p)
 		if s.Origin.Sent[p] = f.SHA256; project.IsCode(p, f.IsProgram) || p == s.main {
 			s.Origin.AddCode(p)
 		}
-		if !f.isOfRow {
+		if f.Reason != selection.OfRow {
 			lacksMode := f.IsProgram && (runtime.GOOS == "windows" || p == s.main)
 			s.Folder = append(s.Folder,
-				script.File{Entry: s.entry(p), Executable: !f.info.IsDir() && f.info.Mode()&0o100 != 0 || lacksMode})
+				script.File{Entry: s.entry(p), Executable: !f.Info.IsDir() && f.Info.Mode()&0o100 != 0 || lacksMode})
 		}
 	}
 }
@@ -100,11 +51,11 @@ func (s *Script) oldestFirst() []string {
 		path     string
 		modified int64
 	}
-	all := make([]dated, 0, len(s.files))
-	for p, f := range s.files {
+	all := make([]dated, 0, s.files.Len())
+	for p, f := range s.files.All() {
 		d := dated{path: p}
-		if !f.info.IsDir() {
-			d.modified = f.info.ModTime().UnixNano()
+		if !f.Info.IsDir() {
+			d.modified = f.Info.ModTime().UnixNano()
 		}
 		all = append(all, d)
 	}
@@ -117,20 +68,27 @@ func (s *Script) oldestFirst() []string {
 	return paths
 }
 
-func (s *Script) entry(p string) filelist.Entry {
-	if f := s.files[p]; !f.info.IsDir() {
-		return filelist.Entry{Path: s.stored(p), SHA256: f.SHA256, Size: f.info.Size()}
-	}
-	return filelist.Entry{Path: s.stored(p) + "/"}
-}
+func (s *Script) entry(p string) filelist.Entry { return s.files.Entry(p, s.files.File(p)) }
 
 // Contents returns all that the server must have, by SHA-256. The paths are those of this machine.
 func (s *Script) Contents() map[string]filelist.Entry {
-	all := make(map[string]filelist.Entry, len(s.files))
-	for p, f := range s.files {
-		if !f.info.IsDir() && (f.info.Size() > 0 || s.Sweep != "") { // the lists of rows also hold empty files
-			all[f.SHA256] = filelist.Entry{Path: p, SHA256: f.SHA256, Size: f.info.Size()}
+	all := make(map[string]filelist.Entry, s.files.Len())
+	for p, f := range s.files.All() {
+		if !f.Info.IsDir() && (f.Info.Size() > 0 || s.Sweep != "") { // the lists of rows also hold empty files
+			all[f.SHA256] = filelist.Entry{Path: p, SHA256: f.SHA256, Size: f.Info.Size()}
 		}
 	}
 	return all
+}
+
+// Essentials identifies the command with its files, apart from the extras that are no code.
+func (s *Script) Essentials() string {
+	lines := []string{s.Origin.CommandID}
+	for p, f := range s.files.All() {
+		if !f.Info.IsDir() && (!f.Reason.IsExtra() || project.IsCode(p, f.IsProgram)) {
+			lines = append(lines, f.SHA256+p)
+		}
+	}
+	slices.Sort(lines)
+	return filelist.Hash([]byte(strings.Join(lines, "\n")))
 }

@@ -12,7 +12,7 @@ import (
 // recordLists fills Origin.Lists. The lists that this command does not use count too, because the next one may.
 func (s *Script) recordLists() {
 	files := s.dependencies.project.All()
-	for p := range s.files {
+	for p := range s.files.All() {
 		if lists.FoundFrom(p) != nil {
 			files = append(files, p)
 		}

@@ -46,7 +46,7 @@ func (s *Script) reportLists(list *lists.List) {
 	used := list.Files
 	explained := slices.Concat(used, s.dependencies.failed)
 	for _, dir := range lists.LocalPackages(list.List) {
-		for _, name := range packageManifests {
+		for _, name := range project.PackageManifests {
 			explained = append(explained, path.Join(s.relative(dir), name))
 		}
 	}

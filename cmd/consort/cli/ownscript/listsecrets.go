@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,9 +17,9 @@ import (
 // warnOfKeys names the uploaded lists that have the login of an index or a channel.
 func (s *Script) warnOfKeys(context.Context) error {
 	var exposed []string
-	for p, f := range s.files {
+	for p, f := range s.files.All() {
 		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || isInstallerConfig(p)
-		if f.info.Size() > study.MaxSearchedFile || !namesIndexes {
+		if f.Info.Size() > study.MaxSearchedFile || !namesIndexes {
 			continue
 		}
 		content, _ := os.ReadFile(s.local(p)) // a directory has none
@@ -73,28 +72,15 @@ func (s *Script) variablesOf(ctx context.Context, list *lists.List) map[string]s
 func (s *Script) whyPrivate(ctx context.Context, file string) string {
 	local := delivery.WithoutLinks(s.local(file))
 	dir, name := filepath.Split(local)
-	tracked, _ := listFiles(ctx, dir, []string{"--literal-pathspecs"}, "--cached", "--", name) // fails without a repository
+	tracked, _ := project.ListFiles(ctx, dir, []string{"--literal-pathspecs"}, "--cached", "--", name) // fails without a repository
 
 	switch p := s.relative(local); {
 	case len(tracked) > 0:
 		return ""
-	case s.isIgnoredByGit(ctx, p):
+	case s.dir().IsIgnored(ctx, p):
 		return "git ignores that file"
 	case !filepath.IsLocal(p):
 		return "that file is above the working directory and git does not track it"
 	}
 	return ""
-}
-
-// isIgnoredByGit does not depend on which directories are uploaded.
-func (s *Script) isIgnoredByGit(ctx context.Context, p string) bool {
-	dir := filepath.Dir(s.local(p))
-	if project.RepositoryOf(dir) != "" {
-		return exec.CommandContext(ctx, "git", "-C", dir, "-c", "core.fsmonitor=", "check-ignore", "--quiet", s.local(p)).Run() == nil
-	}
-	if !s.exists(".gitignore") {
-		return false
-	}
-	ignored, _ := listWithoutRepository(ctx, s.Origin.Here) // askGit reports a failure
-	return slices.ContainsFunc(ignored, func(entry string) bool { return project.IsWithin(p, strings.TrimSuffix(entry, "/")) })
 }

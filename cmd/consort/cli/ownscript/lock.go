@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/ownscript/lists"
+	"consort/cmd/consort/cli/project"
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
 	"consort/shared/packages/wanted"
@@ -118,18 +119,16 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 	return own
 }
 
-var packageManifests = []string{"pyproject.toml", "setup.py", "setup.cfg"}
-
 // hasSources reports whether the job receives the Python project in a local directory.
 func (s *Script) hasSources(dir string) bool {
 	if s.OnlyNamed {
-		return slices.ContainsFunc(s.loaded, func(p string) bool {
-			_, project := s.packageOf(p)
-			return s.files[p] != nil && project == s.Origin.Shown(dir)
+		return slices.ContainsFunc(s.files.Modules, func(p string) bool {
+			_, top := s.dir().PackageOf(p)
+			return s.files.Has(p) && top == s.Origin.Shown(dir)
 		})
 	}
-	return slices.ContainsFunc(packageManifests, func(name string) bool {
-		return s.files[s.Origin.Shown(filepath.Join(dir, name))] != nil
+	return slices.ContainsFunc(project.PackageManifests, func(name string) bool {
+		return s.files.Has(s.Origin.Shown(filepath.Join(dir, name)))
 	})
 }
 

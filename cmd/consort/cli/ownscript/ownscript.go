@@ -1,39 +1,35 @@
 // Package ownscript is the part of "consort run" that needs no server. It turns a command and the current folder into
-// the definition of a script, and decides where the files of its job may be written.
+// the definition of a script. Package selection chooses its files.
 //
 // Paths are relative to the working directory, with "/", and can begin with "..". They mean the same at a site. A stored
 // path is relative to the uploaded directory, which is the highest one that the command names; see project.go.
 //
-//   - folder.go, git.go: which files are sent; arguments.go: those that arguments name; list.go: their list
-//   - hashes.go, gitchanges.go: how unchanged files stay unread
-//   - extras.go, search.go: the rest of the project; produced.go, steps.go: what earlier jobs have made
+//   - arguments.go: the paths that arguments name; files.go: the call of package selection; list.go: the stored list
+//   - hashes.go, gitchanges.go: how unchanged files stay unread; steps.go: what earlier jobs have made
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
-//   - parts.go: the option --checkpoint; checkpointfiles.go: the local files that match it
+//   - parts.go: the option --checkpoint
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
 //   - listsecrets.go: keys and variables in lists
 //   - variables.go, pythonpath.go, secrets.go: its environment; notebook.go: how a notebook is executed
 //   - rows.go: what varies in a sweep; stored.go: whether it has changed; requests.go: what is signed for each row
 //   - site.go: what it uses of a personal site; inplace.go: a job in a directory there
 //   - header.go: the options of sbatch; ownslurm.go: at the user's Slurm; jobscript.go: elsewhere; array.go, export.go
-//   - origin.go: which files come back; outputs.go: their delivery; rowfolder.go: the folders of rows
 package ownscript
 
 import (
 	"context"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/sbatch"
@@ -133,27 +129,21 @@ type Script struct {
 	namesPythonPath bool              // Env has it
 
 	dependencies    dependencies
-	imageSHA256     string
+	image           history.Content
 	listedVariables map[string]string // set by the file with the dependencies
 	editablePaths   []string          // from which Python imports the project's own packages
 
-	files   map[string]*file
-	links   []string            // among the files
-	ignored map[string]bool     // by git
-	visited map[string]bool     // named folders
-	used    map[string]bool     // patterns of Without
-	notes   map[string][]string // paths by what is said about them
+	names    []selection.Name
+	rowFiles []string
+	isNamed  map[string]bool // the paths of both that are to be sent
+	selected *selection.List
+	files    *selection.List // that the job gets; a stored sweep can have fewer than are selected
+	notes    selection.Notes
 
-	keptBack []string          // ignored outputs of earlier jobs that this job must not get
-	skipped  map[string]string // why, by the paths that were left out and below which there can be extras
-	extras   map[string]*file  // they are in files too, unless Continue has set them aside
-	loaded   []string          // modules outside the script's directory that belong to its source
-
+	resolved map[string]string        // see withoutLinks
 	realDirs map[string]realDir       // see withoutLinks
 	received map[string]history.Input // by local path; set by Sources
 	tooNew   []string                 // the stored sweep does not have these files
-
-	emptyMetadata map[string]*file // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }
 
 // Read finds and reads all files of a command.
@@ -163,14 +153,11 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 		return nil, err
 	}
 	s := &Script{
-		Command: c, files: map[string]*file{}, ignored: map[string]bool{}, visited: map[string]bool{},
-		used: map[string]bool{}, notes: map[string][]string{}, source: map[string][]byte{},
+		Command: c, isNamed: map[string]bool{}, notes: selection.Notes{}, source: map[string][]byte{},
 		Origin: receive.Origin{Here: here, Started: time.Now(), Fetch: c.Fetch, Sent: map[string]string{}, Code: map[string]bool{}},
 	}
-	s.skipped = map[string]string{}
-	s.extras = map[string]*file{}
+	s.resolved = map[string]string{}
 	s.realDirs = map[string]realDir{}
-	s.emptyMetadata = map[string]*file{}
 	s.Origin.OnlyNamed = c.OnlyNamed
 	s.Origin.SkipsNotebooks = c.SkipsNotebooks
 	s.Origin.IsRepeatable = c.IsRepeatable
@@ -187,13 +174,12 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	}
 
 	if s.Account.InPlace != nil {
-		err = runSteps(ctx, s.readCommandInPlace, s.addFolder, s.checkEdits, s.spool, s.bindJobScript,
-			s.hashFiles, s.readSecrets, s.findDependencies)
+		err = runSteps(ctx, s.readCommandInPlace, s.readWith, s.checkEdits, s.spool, s.bindJobScript,
+			s.selectFiles, s.notePrivateEdits, s.readSecrets, s.findDependencies)
 	} else {
-		err = runSteps(ctx, s.checkOptions, s.findProgram, s.identifyMain, s.addFolder, s.readArguments, s.addShellWords,
-			s.bindOptions, s.spool, s.bindJobScript, s.addRows, s.readCheckpoints, s.addCheckpoints, s.chooseDirectory,
-			s.addModules, s.addOutputDirs, s.findExtras, s.settleCheckpoints, s.limitExtras, s.checkLinks,
-			s.hashFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
+		err = runSteps(ctx, s.checkOptions, s.findProgram, s.identifyMain, s.readWith, s.readArguments, s.readShellWords,
+			s.bindOptions, s.spool, s.bindJobScript, s.nameRowFiles, s.readCheckpoints, s.chooseDirectory,
+			s.selectFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
 	}
 	if err != nil {
 		return nil, err
@@ -217,45 +203,21 @@ func runSteps(ctx context.Context, steps ...func(context.Context) error) error {
 // Line returns the command as the user would type it.
 func (s *Script) Line() string { return shellword.Join(s.Words) }
 
-// relative returns the path for one that the user has typed.
-func (s *Script) relative(typed string) string {
-	local := typed
-	if !filepath.IsAbs(typed) {
-		local = s.Origin.Here + string(filepath.Separator) + typed
-	} else if below, err := filepath.Rel(s.Dir, typed); err == nil && filepath.IsLocal(below) {
-		return filepath.ToSlash(below)
-	}
-	if i := strings.LastIndex(filepath.ToSlash(local), "/../"); i >= 0 { // after a link, ".." leads elsewhere
-		if above, err := filepath.EvalSymlinks(local[:i+3]); err == nil {
-			local = above + local[i+3:]
-		}
-	}
-	p, err := filepath.Rel(s.Origin.Here, local)
-	if err != nil { // on another drive
-		return typed
-	}
-	return filepath.ToSlash(p)
+func (s *Script) dir() project.Dir {
+	return project.Dir{Here: s.Origin.Here, Alias: s.Dir, Levels: s.Origin.ProjectLevels}
 }
+
+func (s *Script) relative(typed string) string { return s.dir().Relative(typed) }
 
 func (s *Script) local(p string) string { return s.Origin.Local(p) }
 
 func (s *Script) stored(p string) string { return s.Origin.Stored(p) }
 
-func (s *Script) exists(p string) bool {
-	_, err := os.Stat(s.local(p))
-	return err == nil
-}
+func (s *Script) exists(p string) bool { return s.dir().Exists(p) }
 
-// Topics about inputs that the job probably lacks. They are printed even with --quiet.
-const (
-	privateModule = notSent + ", because git ignores this module or it is behind a symbolic link; if the job " +
-		"needs it, add it with --with"
-	editedProduct = notSent + ", because it has changed since a job produced it, and is not in git; if the job " +
-		"needs it, add it with --with"
-	unknownSource = "Warning: if the script sources these files from the project, add them with --with"
-)
+func (s *Script) isFile(typed string) bool { return s.dir().IsFile(typed) }
 
-func (s *Script) note(topic, p string) { s.notes[topic] = append(s.notes[topic], p) }
+func (s *Script) note(topic, p string) { s.notes.Add(selection.Topic{Text: topic}, p) }
 
 func (s *Script) warnf(format string, args ...any) {
 	if s.Warnf == nil {
@@ -266,24 +228,10 @@ func (s *Script) warnf(format string, args ...any) {
 }
 
 func (s *Script) report() {
-	for _, topic := range slices.Sorted(maps.Keys(s.notes)) {
-		paths := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(s.notes[topic]))), func(p string) bool {
-			isNamed := s.files[p] != nil && s.files[p].isNamed
-			isReadHere := project.IsHidden(p) && s.Origin.IsDependencyList(p)
-			return strings.HasPrefix(topic, notSent) && (isNamed || isReadHere)
-		})
-		switch {
-		case len(paths) == 0:
-		case slices.Contains([]string{privateModule, editedProduct, unknownSource, ofCluster}, topic):
-			s.warnf("%s: %s", topic, project.Some(paths))
-		default:
-			s.Notef("%s: %s", topic, project.Some(paths))
-		}
-	}
-	for _, pattern := range s.Without {
-		if !s.used[pattern] {
-			s.Notef("Warning: --without %s matches no file.", shellword.Quote(pattern))
-		}
+	maps.Copy(s.notes, s.files.Notes(s.Origin.IsDependencyList))
+	s.notes.Print(s.Notef, s.warnf)
+	for _, pattern := range s.files.IdlePatterns() {
+		s.Notef("Warning: --without %s matches no file.", shellword.Quote(pattern))
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
 	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
@@ -51,7 +50,13 @@ func (s *Script) readCheckpoints(context.Context) error {
 		if p == "." {
 			p = "**"
 		}
-		s.Origin.Checkpoints = append(s.Origin.Checkpoints, s.Rows.forAnyRow(p))
+		p = s.Rows.forAnyRow(p)
+		s.Origin.Checkpoints = append(s.Origin.Checkpoints, p)
+
+		mayContinue := s.Sweep == "" && s.Origin.Results == s.Origin.Here && !s.IsRepeatable && project.IsSpecific(p)
+		if levels := project.LevelsUp(p); mayContinue && levels > s.Origin.ProjectLevels {
+			s.Origin.Named = append(s.Origin.Named, project.Up(levels))
+		}
 	}
 	return nil
 }
@@ -75,10 +80,9 @@ var escapePattern = strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]")
 
 // checkpointTable returns the table [checkpoint], whose patterns match stored paths.
 func (s *Script) checkpointTable() table {
-	literal := receive.Origin{Directory: escapePattern.Replace(s.Origin.Directory)}
 	var patterns []string
 	for _, p := range s.Origin.Checkpoints {
-		patterns = append(patterns, literal.Stored(p))
+		patterns = append(patterns, project.Stored(escapePattern.Replace(s.Origin.Directory), p))
 	}
 	slices.Sort(patterns)
 

@@ -1,20 +1,19 @@
 package ownscript
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
 	"consort/shared/definition/starter"
 	"consort/shared/filelist"
@@ -25,11 +24,6 @@ import (
 
 // MaxSource is the size up to which a file is kept as source.
 const MaxSource = 1 << 20
-
-func (s *Script) isFile(typed string) bool {
-	info, err := os.Stat(s.local(s.relative(typed)))
-	return err == nil && info.Mode().IsRegular()
-}
 
 var programName = lazyregexp.New(`^\w[\w+-]*[\d.]*$`)
 
@@ -54,7 +48,7 @@ func (s *Script) typedScript() string {
 }
 
 // findProgram begins the command. Its first word is a script, or a program of the site as in "Rscript fit.R".
-func (s *Script) findProgram(ctx context.Context) error {
+func (s *Script) findProgram(context.Context) error {
 	typed := s.Words[0]
 	if s.Text != nil {
 		return s.beginWithText(typed)
@@ -87,10 +81,11 @@ func (s *Script) findProgram(ctx context.Context) error {
 		}
 	}
 	for _, p := range append(s.modules(text), s.main) {
-		if p == s.main || project.LevelsUp(p) > 0 && !s.isExcluded(p) {
-			if err := s.addNamed(ctx, p); err != nil {
-				return err
-			}
+		if p != s.main && (project.LevelsUp(p) == 0 || s.isExcluded(p)) {
+			continue
+		}
+		if err := s.name(p, selection.Named); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -163,18 +158,12 @@ func (s *Script) chooseInterpreter(typed string, text []byte) error {
 // isMentioned reports whether the command or the source has the name of a file as a word.
 func (s *Script) isMentioned(p string) bool {
 	for _, text := range s.source {
-		if hasWord(text, path.Base(p)) {
+		if project.HasWord(text, path.Base(p)) {
 			return true
 		}
 	}
-	return s.visited[p]
+	return s.isNamed[p]
 }
-
-func hasWord(text []byte, word string) bool {
-	return bytes.Contains(text, []byte(word)) && regexp.MustCompile(`(^|[^\w.-])`+regexp.QuoteMeta(word)+`($|[^\w.-])`).Match(text)
-}
-
-var sourced = regexp.MustCompile(`(?m)(?:^|[;&])\s*(?:source|\.) +"?([\w./-]+)`)
 
 var pathAbove = lazyregexp.New(`["' =>]((?:\.\./)+[\w-][\w./-]*)`)
 
@@ -184,13 +173,13 @@ func (s *Script) readSource() error {
 	if err := s.addSource(s.main); err != nil {
 		return err
 	}
-	for _, p := range slices.Concat(s.modules(s.source[s.main]), s.loaded) {
+	for _, p := range slices.Concat(s.modules(s.source[s.main]), s.files.Modules) {
 		if err := s.addSource(p); err != nil {
 			return err
 		}
 	}
-	for _, p := range s.sortedPaths(func(p string, f *file) bool { return project.IsCode(p, f.IsProgram) }) {
-		if s.extras[p] != nil && s.Origin.IsDependencyList(p) { // it can have the password of an index
+	for _, p := range s.files.Paths(func(p string, f selection.File) bool { return project.IsCode(p, f.IsProgram) }) {
+		if s.files.File(p).Reason.IsExtra() && s.Origin.IsDependencyList(p) { // it can have the password of an index
 			continue
 		}
 		if s.isMentioned(p) {
@@ -200,11 +189,11 @@ func (s *Script) readSource() error {
 		}
 	}
 	for _, text := range s.source {
-		for _, m := range sourced.FindAllSubmatch(text, -1) {
-			s.Origin.AddCode(path.Clean(string(m[1])))
+		for _, typed := range sourcedIn(string(text)) {
+			s.Origin.AddCode(path.Clean(computedDir.ReplaceAllString(typed, "")))
 		}
 		for _, m := range pathAbove.FindAllSubmatch(text, -1) {
-			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && s.files[p] == nil && !s.Origin.IsNamed(p) && s.exists(p) {
+			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && !s.files.Has(p) && !s.Origin.IsNamed(p) && s.exists(p) {
 				s.note("Warning: the script mentions these paths above the working directory, which are uploaded "+
 					"only with --with", p)
 			}
@@ -213,26 +202,16 @@ func (s *Script) readSource() error {
 	return nil
 }
 
-func (s *Script) sortedPaths(isWanted func(string, *file) bool) (paths []string) {
-	for p, f := range s.files {
-		if isWanted(p, f) {
-			paths = append(paths, p)
-		}
-	}
-	slices.Sort(paths)
-	return paths
-}
-
 func (s *Script) addSource(p string) (err error) {
-	switch f := s.files[p]; {
-	case f == nil || f.info.IsDir() || f.isOfRow || f.Platform != "" || s.source[p] != nil:
-	case f.info.Size() > MaxSource || len(s.source) == definition.MaxScriptFiles-2:
+	switch f := s.files.File(p); {
+	case !s.files.Has(p) || f.Info.IsDir() || f.Reason == selection.OfRow || f.Platform != "" || s.source[p] != nil:
+	case f.Info.Size() > MaxSource || len(s.source) == definition.MaxScriptFiles-2:
 		s.note("These source files are too large or too many to be stored in the provenance; the job gets them, "+
 			"but the provenance keeps only their SHA-256", p)
 	default:
 		if s.source[p], err = os.ReadFile(s.local(p)); err == nil && filelist.Hash(s.source[p]) != f.SHA256 {
 			s.ForgetHashes(filelist.List{s.entry(p)})
-			return errChanged(p)
+			return selection.ErrChanged(p)
 		}
 	}
 	return err
@@ -241,9 +220,9 @@ func (s *Script) addSource(p string) (err error) {
 // checkPrograms refuses the programs of the script that no site can run, and notes the platform of the others.
 func (s *Script) checkPrograms() error {
 	s.platform = ""
-	for _, p := range s.sortedPaths(func(_ string, f *file) bool { return f.Platform != "" }) {
-		switch platform := s.files[p].Platform; {
-		case !s.isMentioned(p), s.extras[p] != nil:
+	for _, p := range s.files.Paths(func(_ string, f selection.File) bool { return f.Platform != "" }) {
+		switch platform := s.files.File(p).Platform; {
+		case !s.isMentioned(p), s.files.File(p).Reason.IsExtra():
 			if platform != packages.X86 {
 				s.note("Warning: these programs were built for "+platform, p)
 			}

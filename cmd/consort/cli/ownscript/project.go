@@ -3,9 +3,12 @@ package ownscript
 import (
 	"context"
 	"path"
+	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
+	"consort/shared/script"
 )
 
 // chooseDirectory makes the uploaded directory the highest one that the command names. Extras do not count, because
@@ -28,4 +31,25 @@ func (s *Script) checkProject(context.Context) error {
 		s.Origin.ProjectLevels = 0
 	}
 	return nil
+}
+
+// place returns definition.Script.Place.
+func (s *Script) place() string {
+	levels := s.Origin.ProjectLevels - s.Origin.UploadedLevels()
+	isAbove := func(f script.File) bool { return script.IsAbove(f.Path) }
+	if levels <= 0 || s.IsForOlderSite {
+		return ""
+	}
+	if s.OnlyNamed && !slices.ContainsFunc(s.Folder, isAbove) {
+		return ""
+	}
+
+	names := s.Origin.LastNames(s.Origin.ProjectLevels + 1)[:levels+1]
+	if s.Earlier != nil && (s.IsEarlierOwn || s.Earlier.Definition.Script.Place == "") { // another name of the project is no edit
+		names[0], _, _ = strings.Cut(s.Earlier.Definition.Script.Place, "/")
+	}
+	if names[0] == "" {
+		return ""
+	}
+	return path.Join(names...)
 }

@@ -11,10 +11,6 @@ import (
 
 const pythonPathName = "PYTHONPATH"
 
-func (s *Script) isWithinProject(p string) bool {
-	return !filepath.IsAbs(p) && project.LevelsUp(p) <= s.Origin.ProjectLevels
-}
-
 func (s *Script) setPythonPath(list string, isForSite bool) {
 	s.wholePythonPath = s.splitPythonPath(list, isForSite)
 	s.pythonPath = slices.DeleteFunc(slices.Clone(s.wholePythonPath), path.IsAbs)
@@ -26,12 +22,12 @@ func (s *Script) splitPythonPath(list string, isForSite bool) (entries []string)
 	var outside []string
 	for _, typed := range filepath.SplitList(list) {
 		p := s.relative(typed)
-		if !s.isWithinProject(p) { // the shell may have reached the project through a symbolic link
+		if !s.dir().IsInProject(p) { // the shell may have reached the project through a symbolic link
 			p = s.relative(delivery.WithoutLinks(s.local(p)))
 		}
 
 		switch {
-		case s.isWithinProject(p):
+		case s.dir().IsInProject(p):
 			entries = append(entries, p)
 		case isForSite && path.IsAbs(typed):
 			s.Notef("The PYTHONPATH entry %s is outside the project, so the job will look for it at the site.", typed)

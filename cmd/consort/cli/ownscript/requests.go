@@ -1,17 +1,16 @@
 package ownscript
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/script"
@@ -30,27 +29,17 @@ func (s *Script) rowPaths() map[string]string {
 	return paths
 }
 
-// addRows adds the files of rows. Other rows do not get them, unless the command also names them.
-func (s *Script) addRows(ctx context.Context) error {
-	isForAll, isOfRow := maps.Clone(s.visited), map[string]bool{}
+func (s *Script) nameRowFiles(context.Context) error {
 	for cell, p := range s.rowPaths() {
 		if s.isExcluded(p) {
 			return fmt.Errorf("%s is the file of a row, but --without excludes it from the upload; remove that "+
 				"row, or change --without", p)
 		}
-		if err := s.addNamed(ctx, p); err != nil || s.files[p] == nil {
-			return cmp.Or(err, fmt.Errorf("%s: there is no such file or directory; paths are relative to the "+
-				"working directory", cell))
+		if err := s.name(p, selection.OfRow); err != nil {
+			return err
 		}
-		if isOfRow[p] = true; filepath.IsAbs(cell[1:]) {
+		if filepath.IsAbs(cell[1:]) {
 			s.note(rewritten, cell[1:]+" as "+p)
-		}
-	}
-	for p, f := range s.files {
-		for above := range project.WithFolders(p) {
-			if f.isOfRow = (f.isOfRow || isOfRow[above]) && !isForAll[above]; isForAll[above] {
-				break
-			}
 		}
 	}
 	return nil
@@ -65,7 +54,7 @@ func (s *Script) RowFiles() map[string]userapi.SweepFile {
 		}
 		files[cell[1:]] = userapi.SweepFile{Members: members[p]}
 	}
-	for p := range s.files {
+	for p := range s.files.All() {
 		for above := range project.WithFolders(p) {
 			if members[above] != nil {
 				e := s.entry(p)
@@ -76,8 +65,8 @@ func (s *Script) RowFiles() map[string]userapi.SweepFile {
 	return files
 }
 
-// Requests returns script.Request of all rows.
-func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
+// rowLists returns the inputs that the files of rows become, by their cells.
+func (s *Script) rowLists() (map[string]siteapi.Input, error) {
 	lists := map[string]siteapi.Input{}
 	for key, f := range s.RowFiles() {
 		list, err := f.List(path.Base(key))
@@ -85,6 +74,15 @@ func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
 			return nil, err
 		}
 		lists["@"+key] = siteapi.Input{SHA256: list.Hash(), ListSize: int64(list.TextSize())}
+	}
+	return lists, nil
+}
+
+// Requests returns script.Request of all rows.
+func (s *Script) Requests(d *definition.Definition) (all []string, _ error) {
+	lists, err := s.rowLists()
+	if err != nil {
+		return nil, err
 	}
 	for row := range s.Rows.Len() {
 		var values []siteapi.Parameter

@@ -1,7 +1,6 @@
 package ownscript
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -11,6 +10,7 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/script"
@@ -21,7 +21,7 @@ import (
 func (s *Script) Places() []string {
 	top := project.Of(s.Origin.Here)
 	places := map[string]bool{top: true}
-	for p := range s.files {
+	for p := range s.files.All() {
 		if resolved := s.withoutLinks(p); !history.IsWithin(resolved, top) {
 			places[filepath.Dir(resolved)] = true
 		}
@@ -30,11 +30,10 @@ func (s *Script) Places() []string {
 }
 
 func (s *Script) withoutLinks(p string) string {
-	f := cmp.Or(s.files[p], new(file))
-	if f.resolved == "" {
-		f.resolved = s.resolve(s.local(p))
+	if s.resolved[p] == "" {
+		s.resolved[p] = s.resolve(s.local(p))
 	}
-	return f.resolved
+	return s.resolved[p]
 }
 
 // realDir lets the files of one directory share the system calls that resolve their paths.
@@ -66,7 +65,7 @@ func (s *Script) resolve(local string) string {
 func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.ScriptSources {
 	sources := userapi.ScriptSources{Rows: s.RowFiles()}
 	top := project.Of(s.Origin.Here)
-	s.received = make(map[string]history.Input, len(s.files))
+	s.received = make(map[string]history.Input, s.files.Len())
 	var own, doubtful []string
 	for p, e := range s.uploaded() {
 		input := s.inputOf(p, e)
@@ -100,14 +99,14 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 
 // inputOf describes an uploaded file. The script and the files of rows count as read, whatever the site reports.
 func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
-	f := cmp.Or(s.files[p], new(file))
+	f := s.files.File(p)
 	input := history.Input{
 		Content: history.Content{SHA256: e.SHA256, Size: e.Size},
 		IsData:  p != s.main && !project.IsCode(p, f.IsProgram),
-		IsOfRow: f.isOfRow || f.isOfNewRow,
+		IsOfRow: f.Reason == selection.OfRow || f.Reason == selection.OfStoredRow,
 	}
 	if f.SHA256 == e.SHA256 {
-		input.Content = history.ContentOf(f.info, e.SHA256)
+		input.Content = history.ContentOf(f.Info, e.SHA256)
 	}
 	if input.IsOfRow || p == s.main {
 		input.Access = script.Read
@@ -117,12 +116,12 @@ func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 
 // uploaded yields the files that the jobs receive, by their paths. A stored sweep can have older versions than s.files.
 func (s *Script) uploaded() iter.Seq2[string, filelist.Entry] {
-	all := make(map[string]filelist.Entry, len(s.files))
+	all := make(map[string]filelist.Entry, s.files.Len())
 	for _, f := range s.Folder {
 		all[f.Path] = f.Entry
 	}
-	for p, f := range s.files {
-		if f.isOfRow {
+	for p, f := range s.files.All() {
+		if f.Reason == selection.OfRow {
 			all[s.entry(p).Path] = s.entry(p)
 		}
 	}

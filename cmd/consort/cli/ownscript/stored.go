@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
 	"consort/shared/script"
 )
@@ -18,102 +19,94 @@ func (s *Script) Continue(earlier *definition.Bundle, folder script.Folder) (asi
 	s.Earlier = earlier
 	s.keepArrayID()
 	s.keepNumber()
-	had := map[string]bool{}
-	for _, f := range folder {
-		had[f.Path] = true
-	}
-
-	for p, f := range s.emptyMetadata {
-		if had[s.stored(p)+"/"] {
-			s.files[p] = f
-		}
-	}
-
-	for p, f := range s.files {
-		isInFolder := had[s.entry(p).Path]
-		if isInFolder && f.isOfRow {
-			f.isOfRow = false
-			f.isOfNewRow = true
-		}
-		if isInFolder || s.extras[p] == nil {
-			continue
-		}
-		delete(s.files, p)
-		if !f.info.IsDir() {
-			aside = append(aside, p)
-		}
-	}
-	slices.Sort(aside)
-	return aside, s.describe()
+	s.tooNew = nil
+	list, aside := s.selected.ForSweep(folder)
+	return aside, s.use(list)
 }
 
 // HasExtraFiles reports whether any extra is a file that the job gets. After Continue, that is false for the sweeps of
 // older clients.
 func (s *Script) HasExtraFiles() bool {
-	for p, f := range s.extras {
-		if s.files[p] != nil && !f.info.IsDir() {
-			return true
-		}
-	}
-	return false
+	return s.files.Extras(func(_ string, f selection.File) bool { return !f.Info.IsDir() }) != nil
 }
 
 // Renew ends Continue, because the sweep gets a new version.
 func (s *Script) Renew() error {
 	s.Earlier = nil
 	s.tooNew = nil
-	maps.Copy(s.files, s.extras)
-	maps.DeleteFunc(s.files, func(p string, f *file) bool { return s.emptyMetadata[p] == f })
-	for _, f := range s.files {
-		f.isOfRow = f.isOfRow || f.isOfNewRow
-	}
-	return s.describe()
+	return s.use(s.selected)
 }
 
-// Compare returns the paths that differ in an earlier folder. If none does, the script takes that folder with its
-// order: to save a file without a change is no edit. Unless all counts, neither is a new file that nothing names.
-func (s *Script) Compare(earlier script.Folder, allCounts bool) (changed []string) {
+// Changes are the differences between the files and the folder of a stored sweep. To save a file without a change is none.
+type Changes struct {
+	Edits []string // these stop the sweep, unless its rows have not read them
+	Minor []string // the sweep can continue with its stored versions of these
+	added []string // new files that nothing names
+}
+
+// All returns the edits and the minor changes, sorted.
+func (c Changes) All() []string { return slices.Sorted(slices.Values(slices.Concat(c.Edits, c.Minor))) }
+
+// Has reports whether a path is among All.
+func (c Changes) Has(p string) bool {
+	_, isEdit := slices.BinarySearch(c.Edits, p)
+	_, isMinor := slices.BinarySearch(c.Minor, p)
+	return isEdit || isMinor
+}
+
+// Compare compares the files with an earlier folder. If all counts, each change is an edit.
+func (s *Script) Compare(earlier script.Folder, allCounts bool) (c Changes) {
 	counts, matters := map[script.File]int{}, map[string]bool{s.Origin.Directory + "/": true}
 	for i, f := range slices.Concat(earlier, s.Folder) {
 		counts[f]++
 		matters[f.Path] = matters[f.Path] || i < len(earlier) || allCounts
 	}
-	var added []string
-	isOfTrial := s.trialOutputs()
-	for p, f := range s.files {
+	isOfTrial := s.files.TrialOutputs()
+	for p, f := range s.files.All() {
 		stored := s.entry(p).Path
-		isGiven := f.isOfRow || f.isNamed || s.source[p] != nil
+		isGiven := f.Reason.IsNamed() || s.source[p] != nil
 		if matters[stored] || isGiven || !isOfTrial[p] && s.isMentioned(p) {
 			matters[stored] = true
 		} else {
-			added = append(added, p)
+			c.added = append(c.added, p)
 		}
-	}
-	for f, n := range counts {
-		if n == 1 && matters[f.Path] {
-			changed = append(changed, script.ResultPath(s.Origin.Directory, f.Path))
-		}
-	}
-	changed = slices.Compact(slices.Sorted(slices.Values(changed)))
-	allCode := sync.OnceValue(s.allCode)
-	edits := slices.DeleteFunc(slices.Clone(changed), func(p string) bool { return !allCounts && s.mayKeepStored(p, allCode) })
-	if len(edits) > 0 {
-		return edits
-	}
-	if changed != nil {
-		s.warnf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
-			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(changed))
 	}
 
-	for _, p := range slices.Concat(added, changed) {
-		delete(s.files, p)
+	changed := map[string]bool{}
+	for f, n := range counts {
+		if n == 1 && matters[f.Path] {
+			changed[script.ResultPath(s.Origin.Directory, f.Path)] = true
+		}
 	}
-	s.tooNew = added
-	if s.Folder = earlier; added != nil {
+	allCode := sync.OnceValue(s.allCode)
+	for _, p := range slices.Sorted(maps.Keys(changed)) {
+		if !allCounts && s.mayKeepStored(p, allCode) {
+			c.Minor = append(c.Minor, p)
+		} else {
+			c.Edits = append(c.Edits, p)
+		}
+	}
+	return c
+}
+
+// KeepStored makes the script take the folder of its stored sweep, with its order. The changes must have no edits.
+func (s *Script) KeepStored(earlier script.Folder, c Changes) {
+	if c.Minor != nil {
+		s.warnf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
+			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(c.Minor))
+	}
+	if c.added != nil {
 		s.warnf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
-			s.RerunFlag(), project.Some(slices.Sorted(slices.Values(added))))
+			s.RerunFlag(), project.Some(slices.Sorted(slices.Values(c.added))))
 	}
-	return nil
+	s.files = s.files.Drop(selection.NotInSweep, slices.Concat(c.added, c.Minor))
+	s.tooNew = c.added
+	s.Folder = earlier
+}
+
+// isWithheld reports whether the user leaves out a file that a stored sweep may have.
+func (s *Script) isWithheld(p string) bool {
+	return !s.files.Has(p) && (s.isExcluded(p) || s.Origin.IsSkippedNotebook(p))
 }
 
 // RerunFlag returns the flag that messages name for running all rows of an edited sweep again.
@@ -130,23 +123,21 @@ func (s *Script) mayKeepStored(p string, allCode func() []byte) bool {
 	if !s.IsEarlierOwn || s.source[p] != nil {
 		return false
 	}
-	if s.files[p] == nil && (s.isExcluded(p) || s.Origin.IsSkippedNotebook(p)) {
+	if s.isWithheld(p) {
 		return true
 	}
 
-	isExtra := s.extras[p] != nil || s.files[p] == nil && project.LevelsUp(p) > 0
 	for part := range project.WithFolders(p) {
-		if s.isMentioned(part) || hasWord([]byte(s.Line()), path.Base(part)) {
+		if s.isMentioned(part) || project.HasWord([]byte(s.Line()), path.Base(part)) {
 			return false
 		}
-		isExtra = isExtra || s.skipped[part] != ""
 	}
-	return isExtra && !project.IsCode(p, false) && !hasWord(allCode(), path.Base(p))
+	return s.files.MayBeExtra(p) && !project.IsCode(p, false) && !project.HasWord(allCode(), path.Base(p))
 }
 
 // allCode joins the uploaded code. A Makefile above the working directory usually builds the paper, and does not count.
 func (s *Script) allCode() (text []byte) {
-	for p, f := range s.files {
+	for p, f := range s.files.All() {
 		isOfOthers := project.IsSetup(p) && project.LevelsUp(p) > 0
 		if project.IsCode(p, f.IsProgram) && !isOfOthers {
 			text = append(text, "\n"+s.codeOf(p)...)

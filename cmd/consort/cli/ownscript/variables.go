@@ -80,7 +80,7 @@ func (s *Script) readVariable(text string) error {
 		return nil
 	}
 
-	if p := s.relative(value); filepath.IsAbs(value) && s.isWithinProject(p) {
+	if p := s.relative(value); filepath.IsAbs(value) && s.dir().IsInProject(p) {
 		s.Notef("Warning: the value of %s is a path on this machine, which may not exist at the site. In the "+
 			"job's copy of the project, that path is %s", name, p)
 	}

@@ -3,16 +3,19 @@
 package project
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
 	"consort/shared/delivery"
+	"consort/shared/script"
 )
 
 // IsAncestor reports whether a path is the current folder or contains it.
@@ -73,4 +76,18 @@ func Some(paths []string) string {
 		text += fmt.Sprintf(" and %d more", len(paths)-most)
 	}
 	return text
+}
+
+// Stored returns the name of a path in a script.Folder whose working directory has the stored path directory.
+func Stored(directory, p string) string {
+	p = path.Join(directory, p)
+	if levels := LevelsUp(p); levels > 0 && !IsAncestor(p) {
+		return script.AbovePath(levels, p[len("../")*levels:])
+	}
+	return p
+}
+
+// HasWord reports whether a text has a name, and not only as a part of a longer name.
+func HasWord(text []byte, word string) bool {
+	return bytes.Contains(text, []byte(word)) && regexp.MustCompile(`(^|[^\w.-])`+regexp.QuoteMeta(word)+`($|[^\w.-])`).Match(text)
 }

@@ -10,9 +10,7 @@ import (
 
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
-	"consort/shared/definition"
 	"consort/shared/delivery"
-	"consort/shared/lazyregexp"
 	"consort/shared/script"
 )
 
@@ -35,7 +33,7 @@ func (o *Origin) Target(dir, stored string) (local, why string) {
 
 	switch {
 	case o.isAsked(p):
-	case project.IsHiddenOutput(p) && !o.NamesCheckpoint(p):
+	case project.IsHiddenOutput(p) && !o.Checkpoints.Name(p):
 		return local, WhyHidden
 	case dir == o.Here && project.LevelsUp(p) > o.ProjectLevels && !o.IsNamed(p), o.hasOtherLink(dir, local):
 		return local, WhyOutside
@@ -56,7 +54,7 @@ func (o *Origin) WrittenPath(dir, stored string) string {
 
 // IsNamed reports whether the command names a path, its folder, or the stem of its name as in "--out ../chain".
 func (o *Origin) IsNamed(p string) bool {
-	return o.Sent[p] != "" || o.NamesCheckpoint(p) || slices.ContainsFunc(o.Named, func(named string) bool {
+	return o.Sent[p] != "" || o.Checkpoints.Name(p) || slices.ContainsFunc(o.Named, func(named string) bool {
 		_, existed := o.Sent[named]
 		rest, begins := strings.CutPrefix(p, named)
 		return begins && !project.IsAncestor(named) && (project.IsWithin(p, named) || !existed && afterStem.MatchString(rest))
@@ -128,40 +126,4 @@ func (o *Origin) mayBeOpenNotebook(local string) bool {
 	}
 	_, err := os.Lstat(local)
 	return err == nil
-}
-
-func (o *Origin) IsCheckpoint(p string) bool {
-	return slices.ContainsFunc(o.Checkpoints, func(pattern string) bool { return Covers(pattern, p) })
-}
-
-// NamesCheckpoint reports whether a pattern asks for a path clearly enough to transfer a file that would otherwise stay.
-func (o *Origin) NamesCheckpoint(p string) bool {
-	return slices.ContainsFunc(o.Checkpoints, func(pattern string) bool {
-		return IsSpecific(pattern) && Covers(pattern, p) && spellsHiddenNames(pattern, p)
-	})
-}
-
-// Covers matches like the site does.
-func Covers(pattern, p string) bool {
-	c := definition.Checkpoint{Files: []string{pattern}}
-	return !project.IsAncestor(p) && project.LevelsUp(pattern) == project.LevelsUp(p) && c.Covers(p)
-}
-
-// IsSpecific reports whether a pattern spells out some part of a name, unlike "**" and ".*".
-func IsSpecific(pattern string) bool { return wildcards.ReplaceAllString(pattern, "") != "" }
-
-var wildcards = lazyregexp.New(`\[[^]]*\]|[*?./]`)
-
-func spellsHiddenNames(pattern, p string) bool {
-	for name := range strings.SplitSeq(p, "/") {
-		lower := strings.ToLower(name)
-		if strings.HasPrefix(lower, ".git") || strings.HasPrefix(lower, definition.ReservedDir) {
-			return false
-		}
-		spells := func(part string) bool { return project.IsHidden(part) && IsSpecific(part) && Covers(part, name) }
-		if project.IsHiddenOutput(name) && !slices.ContainsFunc(strings.Split(pattern, "/"), spells) {
-			return false
-		}
-	}
-	return true
 }

@@ -3,9 +3,7 @@
 package receive
 
 import (
-	"cmp"
 	"context"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -16,7 +14,6 @@ import (
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
-	"consort/shared/script"
 )
 
 // Origin is what this machine must remember to take the files of a job. A server could send any file, so none of this
@@ -47,7 +44,7 @@ type Origin struct {
 	IsRepeatable bool   `json:"isRepeatable,omitempty"` // see ownscript.Command
 	Federation   string `json:"federation,omitempty"`   // the id of the cluster that has the job
 
-	Checkpoints []string `json:"checkpoints,omitempty"` // the patterns of --checkpoint, as paths
+	Checkpoints project.Checkpoints `json:"checkpoints,omitempty"`
 
 	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
 
@@ -72,25 +69,14 @@ type SubmittedRows struct {
 	Replaces bool   `json:"replaces,omitempty"`
 }
 
-func (o *Origin) Local(p string) string {
-	if filepath.IsAbs(p) {
-		return p
-	}
-	isBelow := p != "." && fs.ValidPath(p)
-	if isBelow && filepath.Separator == '/' && len(o.Here) > 1 { // Join would clean the whole path again
-		return o.Here + "/" + p
-	}
-	return filepath.Join(o.Here, filepath.FromSlash(p))
-}
+// Dir returns the working directory.
+func (o *Origin) Dir() project.Dir { return project.Dir{Here: o.Here, Levels: o.ProjectLevels} }
+
+// Local returns the absolute path.
+func (o *Origin) Local(p string) string { return o.Dir().Local(p) }
 
 // Shown returns the path of a local file.
-func (o *Origin) Shown(local string) string {
-	if below, ok := strings.CutPrefix(local, o.Here+"/"); ok && o.Here != "" && fs.ValidPath(below) {
-		return filepath.ToSlash(below)
-	}
-	p, _ := filepath.Rel(o.Here, local)
-	return filepath.ToSlash(cmp.Or(p, local))
-}
+func (o *Origin) Shown(local string) string { return o.Dir().Shown(local) }
 
 // Top returns the path of the project's top directory.
 func (o *Origin) Top() string { return project.Up(o.ProjectLevels) }
@@ -110,13 +96,7 @@ func (o *Origin) UploadedLevels() int {
 }
 
 // Stored returns the name of a path in the script's Folder, and among its results.
-func (o *Origin) Stored(p string) string {
-	p = path.Join(o.Directory, p)
-	if levels := project.LevelsUp(p); levels > 0 && !project.IsAncestor(p) {
-		return script.AbovePath(levels, p[len("../")*levels:])
-	}
-	return p
-}
+func (o *Origin) Stored(p string) string { return project.Stored(o.Directory, p) }
 
 // The second result of each script. Its file is not in script.FilesResult.
 const (

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 )
 
 // newData are files that a task has not read, and that resemble some of its inputs.
@@ -147,16 +148,9 @@ func (t *task) patterns() []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(t.named)), func(path string) bool { return !strings.ContainsAny(path, "*?[") })
 }
 
-// covers reports whether a pattern matches a file, or a directory above it.
+// covers reports whether an absolute pattern matches a file, or a directory above it.
 func covers(patterns []string, path string) bool {
-	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
-		for _, pattern := range patterns {
-			if isMatch, _ := filepath.Match(pattern, path); isMatch || pattern == path {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return project.Matches(pattern, filepath.ToSlash(path)) })
 }
 
 func (p *Project) addNewData(t *task, read []input, paths []string) {
@@ -196,9 +190,8 @@ func (t *task) isSettled(path string) bool {
 	if _, isInput := s.Inputs.Files[path]; isInput || slices.Contains(s.Inputs.Ignored, path) {
 		return true
 	}
-	return slices.ContainsFunc(s.Values("without"), func(pattern string) bool {
-		return covers([]string{s.Local(pattern), filepath.Join(filepath.Dir(path), pattern)}, path)
-	})
+	dir := project.Dir{Here: s.Dir}
+	return dir.Excludes(s.Values("without"), dir.Shown(path))
 }
 
 // hasOwnJob reports whether another job of the script has read a file in place of some inputs, as with one job a night.
@@ -245,14 +238,37 @@ func (p *Project) unsent(ctx context.Context, t *task, paths []string) (unsent [
 		sent = append(sent, s.Local(typed))
 	}
 
-	isSentAnyway := ownscript.SentByDefault(ctx, s.Dir, filepath.Dir(paths[0]))
+	list := p.defaultFiles(ctx, s)
 	for _, path := range paths {
-		isSent := isSentAnyway(filepath.Base(path)) || covers(sent, path)
+		isSent := list.Has(list.Shown(path)) || covers(sent, path)
 		if !isSent || slices.Contains(t.done.Inputs.Unsent, path) {
 			unsent = append(unsent, path)
 		}
 	}
 	return unsent
+}
+
+// defaultFiles returns what a step would upload today without naming it. Steps from one directory share the list.
+func (p *Project) defaultFiles(ctx context.Context, s *history.Step) *selection.List {
+	without := s.Values("without")
+	key := strings.Join(append([]string{s.Dir}, without...), "\x00")
+	if p.selected[key] != nil {
+		return p.selected[key]
+	}
+
+	dir := project.Dir{Here: s.Dir}
+	dir.Levels = project.LevelsUp(dir.Shown(project.Of(s.Dir)))
+	request := selection.Request{
+		Dir: dir, Results: s.Dir, Names: []selection.Name{selection.WorkingDir}, Without: without, IsConfirmed: true,
+		Notef: func(string, ...any) {}, // the command says it when it runs
+	}
+	list, err := selection.Select(ctx, request)
+	if err != nil {
+		p.notef("Cannot tell which files a command in %s uploads: %v", p.shown(s.Dir), err)
+		list = &selection.List{Request: request}
+	}
+	p.selected[key] = list
+	return list
 }
 
 // options returns the recorded options, with --with for new data. A --with for a deleted input would be refused.

@@ -18,6 +18,7 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/shellword"
 )
 
@@ -76,6 +77,7 @@ type Project struct {
 
 	resolved map[string]string              // see withoutLinks
 	listed   map[string]map[string][]string // history.Families by directory
+	selected map[string]*selection.List     // see defaultFiles
 	changed  map[*history.Step]string       // see changedSource
 	stale    map[string]string              // the files to delete, with the reasons
 	warnings []string
@@ -87,7 +89,8 @@ func New(record *history.Record, top, here string) *Project {
 		record: record, top: top, here: here, warnings: []string{},
 		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
-		changed: map[*history.Step]string{}, stale: map[string]string{},
+		selected: map[string]*selection.List{},
+		changed:  map[*history.Step]string{}, stale: map[string]string{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {

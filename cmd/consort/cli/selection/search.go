@@ -1,7 +1,6 @@
-package ownscript
+package selection
 
 import (
-	"context"
 	"io/fs"
 	"maps"
 	"os"
@@ -24,17 +23,12 @@ const (
 	maxOtherEntries = 100_000
 )
 
-const ofUntracked = ", because it is above the working directory and not in git; if the job needs it, add it with " +
-	"--with"
-
-// search finds the extras of a script; see extras.go.
+// search finds the extras of a script.
 type search struct {
-	*Script
-	ctx context.Context
+	*walk
 
 	tracked   map[string]bool // by gitName
 	promises  map[string]bool // directories with tracked or produced files below, by gitName
-	code      []byte          // the command, the script and its modules
 	suppliers map[string]bool // see findSuppliers
 	found     []foundExtra
 
@@ -44,7 +38,7 @@ type search struct {
 
 type foundExtra struct {
 	path   string
-	file   *file
+	file   File
 	isLink bool
 }
 
@@ -57,59 +51,61 @@ type searched struct {
 // gitName makes an absolute path comparable, because git on macOS composes accents and the file system need not.
 func gitName(local string) string { return norm.NFC.String(local) }
 
-// findExtras searches what the working directory has left out, and the rest of the project.
-func (s *Script) findExtras(ctx context.Context) error {
-	if s.OnlyNamed && len(s.skipped) == 0 {
+// addExtras searches what the working directory has left out, and the rest of the project.
+func (w *walk) addExtras() error {
+	if w.OnlyNamed && len(w.skipped) == 0 {
 		return nil
 	}
-	w := s.newSearch(ctx)
+	search := newSearch(w)
 
 	var ancestors []fs.FileInfo
-	for level := range s.Origin.ProjectLevels + 1 {
-		info, err := os.Stat(s.local(project.Up(level)))
+	for level := range w.Levels + 1 {
+		info, err := os.Stat(w.Local(project.Up(level)))
 		if err != nil {
 			return err
 		}
 		ancestors = append(ancestors, info)
 	}
 
-	for _, p := range slices.Sorted(maps.Keys(s.skipped)) {
-		resolved := delivery.WithoutLinks(s.local(p))
-		w.noteLacking(s.skipped[p], w.visit(p, resolved, ancestors))
+	for _, p := range slices.Sorted(maps.Keys(w.skipped)) {
+		resolved := delivery.WithoutLinks(w.Local(p))
+		search.noteLacking(w.skipped[p], search.visit(p, resolved, ancestors))
 	}
-	for level := 1; level <= s.Origin.ProjectLevels && !s.OnlyNamed; level++ {
-		w.noteLacking(ofUntracked, w.visitEntries(project.Up(level), s.local(project.Up(level)), ancestors))
+	for level := 1; level <= w.Levels && !w.OnlyNamed; level++ {
+		search.noteLacking(Untracked, search.visitEntries(project.Up(level), w.Local(project.Up(level)), ancestors))
 	}
 
-	for _, e := range w.found {
-		s.addExtra(e.path, e.file)
+	for _, e := range search.found {
+		w.addExtra(e.path, e.file)
 		if e.isLink {
-			s.links = append(s.links, e.path)
+			w.links = append(w.links, e.path)
 		}
 	}
-	return ctx.Err()
+	return w.ctx.Err()
 }
 
-func (s *Script) newSearch(ctx context.Context) *search {
-	w := &search{Script: s, ctx: ctx, tracked: map[string]bool{}, promises: map[string]bool{}}
-	w.emptyDirsOfGroup = map[string]int{}
-	w.suppliers = s.findSuppliers()
-	w.code = []byte(s.Line())
-	for _, p := range append(s.modules([]byte(s.codeOf(s.main))), s.main) {
-		w.code = append(w.code, "\n"+s.codeOf(p)...)
+// addExtra adds a path and its directories, unless the job gets them anyway.
+func (w *walk) addExtra(p string, f File) {
+	if !w.Has(p) {
+		w.sent[p] = f
+		w.addParents(p, Place)
 	}
+}
 
-	for local := range s.Origin.Products.Files {
+func newSearch(from *walk) *search {
+	w := &search{walk: from, tracked: map[string]bool{}, promises: map[string]bool{}, emptyDirsOfGroup: map[string]int{}}
+	w.suppliers = w.findSuppliers()
+	for local := range w.Produced.Files {
 		w.promise(local)
 	}
-	if s.Origin.ProjectLevels == 0 {
+	if w.Levels == 0 {
 		return w
 	}
 
-	top := s.local(s.Origin.Top())
-	tracked, err := listFiles(ctx, top, nil, "--cached", "--recurse-submodules")
+	top := w.Local(project.Up(w.Levels))
+	tracked, err := project.ListFiles(w.ctx, top, nil, "--cached", "--recurse-submodules")
 	if err != nil {
-		s.Notef("Warning: git could not list the files that it tracks (%v), so no files above the working "+
+		w.Notef("Warning: git could not list the files that it tracks (%v), so no files above the working "+
 			"directory are uploaded.", err)
 	}
 	for _, p := range tracked {
@@ -126,79 +122,68 @@ func (w *search) promise(local string) {
 	}
 }
 
-func (w *search) noteLacking(why string, result searched) {
+func (w *search) noteLacking(why Reason, result searched) {
 	for _, p := range result.lacking {
-		w.note(notSent+why, p)
+		w.leave(p, why)
 	}
 }
 
 // visit searches a file or a directory. resolved is its absolute path without links, and above has its parents.
 func (w *search) visit(p, resolved string, above []fs.FileInfo) searched {
-	if f := w.files[p]; f != nil && (f.isNamed || !f.info.IsDir()) {
+	if f := w.sent[p]; f.Reason.IsNamed() || w.Has(p) && !f.Info.IsDir() {
 		return searched{hasFiles: true}
 	}
-	info, err := os.Stat(resolved)
-	if err != nil || w.ctx.Err() != nil {
-		return searched{}
-	}
-
-	isIt := func(other fs.FileInfo) bool { return os.SameFile(info, other) }
+	info, whyNot := w.inspect(resolved, false, above)
 	switch {
-	case slices.ContainsFunc(above, isIt), slices.ContainsFunc(w.Own, isIt):
+	case w.ctx.Err() != nil:
 		return searched{}
-	case slices.ContainsFunc(w.Secret, isIt):
-		w.note(notSent+ofSecret, p)
+	case whyNot == Secret:
+		w.leave(p, Secret)
+		return searched{}
+	case whyNot == Special && info != nil && !info.IsDir(): // a pipe or a device
+		return searched{lacking: []string{p}}
+	case whyNot != 0:
+		w.leave(p, Unneeded)
 		return searched{}
 	case info.IsDir():
 		return w.visitDir(p, resolved, append(above, info))
 	}
 
-	f := &file{info: info}
-	if isSpecial(info) || !w.belongs(f, resolved) {
-		return searched{lacking: []string{p}}
+	f := w.judge(resolved, info)
+	if f.Reason.IsSent() {
+		w.found = append(w.found, foundExtra{p, f, project.IsLink(w.Local(p))})
+		return searched{hasFiles: true}
 	}
-	w.found = append(w.found, foundExtra{p, f, project.IsLink(w.local(p))})
-	return searched{hasFiles: true}
+	return searched{lacking: []string{p}}
 }
 
-// belongs reports whether git tracks a file, or one of the user's jobs has produced it as it is.
-func (w *search) belongs(f *file, resolved string) bool {
+// judge gives a file a reason if git tracks it, or one of the user's jobs has produced it as it is.
+func (w *search) judge(resolved string, info fs.FileInfo) File {
 	if w.tracked[gitName(resolved)] {
-		return !project.IsHiddenOutput(w.Origin.Shown(resolved)) // behind a link
+		if project.IsHiddenOutput(w.Shown(resolved)) { // behind a link
+			return File{}
+		}
+		return File{Info: info, Reason: Tracked}
 	}
 	if database := delivery.DatabaseOf(resolved); delivery.IsLocalDatabase(database) { // a journal can have its newest rows
-		info, err := os.Stat(database)
-		if err == nil && w.belongs(&file{info: info}, database) {
-			return true
+		its, err := os.Stat(database)
+		if err == nil && w.judge(database, its).Reason.IsSent() {
+			return File{Info: info, Reason: Companion}
 		}
 	}
-
-	made, isKnown := w.Origin.Products.Files[resolved]
-	switch {
-	case !isKnown:
-		return false
-	case w.isKeptBack(made):
-		w.keptBack = append(w.keptBack, w.Origin.Shown(resolved))
-		return false
-	case filepath.Base(resolved) == delivery.TableLock:
-		return true
-	}
-	f.isProduct = made.Size == f.info.Size() && w.hash(w.ctx, f, resolved) == nil && f.SHA256 == made.SHA256
-	if !f.isProduct {
-		w.note(editedProduct, w.Origin.Shown(resolved))
-	}
-	return f.isProduct
+	return w.judgeOutput(resolved, info)
 }
 
 // visitDir adds a directory even without files, because the script may write into it. above ends with the directory.
 func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 	if w.isUnwantedRow(p) {
-		w.note(notSent+ofOtherRows, path.Dir(p))
+		w.leave(path.Dir(p), OtherRows)
 		return searched{}
 	}
 
+	dir := File{Info: above[len(above)-1], Reason: Place}
 	allLacking := searched{lacking: []string{p}}
-	isDataset := delivery.IsDataset(func(name string) bool { return w.exists(p + "/" + name) })
+	isDataset := w.isDataset(p)
 	if !w.promises[gitName(resolved)] {
 		if isDataset {
 			return allLacking
@@ -206,12 +191,12 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 		if isPackageMetadata(p) {
 			return searched{}
 		}
-		if !w.isWithinProject(w.Origin.Shown(resolved)) { // the names behind such a link are not the project's
-			w.found = append(w.found, foundExtra{path: p, file: &file{info: above[len(above)-1]}})
+		if !w.IsInProject(w.Shown(resolved)) { // the names behind such a link are not the project's
+			w.found = append(w.found, foundExtra{path: p, file: dir})
 			return allLacking
 		}
 		if w.isExhausted(p) {
-			w.note("Warning: there are too many ignored files and directories to search, so the job does not get "+
+			w.remark("Warning: there are too many ignored files and directories to search, so the job does not get "+
 				"all subdirectories of", group(p))
 			return allLacking
 		}
@@ -224,9 +209,9 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 		return allLacking
 	}
 
-	getsRows := w.Sweep != "" && w.local(p) == w.Origin.Results
+	getsRows := w.Sweep != "" && w.Local(p) == w.Results
 	if result.hasFiles || !getsRows {
-		w.found = append(w.found, foundExtra{p, &file{info: above[len(above)-1]}, result.hasFiles && project.IsLink(w.local(p))})
+		w.found = append(w.found, foundExtra{p, dir, result.hasFiles && project.IsLink(w.Local(p))})
 	}
 	if !result.hasFiles && result.lacking != nil {
 		return allLacking
@@ -240,13 +225,13 @@ func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 // not mention the earlier one would copy all its rows for each own row, and would count their removal as an edit.
 func (w *search) isUnwantedRow(p string) bool {
 	const schemeEnd = "___" // "://" in the name of a row
-	if delivery.ReadRowFolder(w.local(p)).Sweep == "" {
+	if delivery.ReadRowFolder(w.Local(p)).Sweep == "" {
 		return false
 	}
 	if strings.Contains(path.Base(p), schemeEnd) {
 		return true
 	}
-	return w.Sweep != "" && !hasWord(w.code, path.Base(path.Dir(p)))
+	return w.Sweep != "" && !project.HasWord(w.Code, path.Base(path.Dir(p)))
 }
 
 // isExhausted counts an empty directory, and reports whether it is beyond the limits. Each group gets a few, so that an
@@ -275,7 +260,7 @@ func (w *search) visitEntries(dir, resolved string, above []fs.FileInfo) (all se
 		if !w.isCandidate(p, target, e) {
 			continue
 		}
-		if !isPromising && e.Type().IsRegular() && w.files[p] == nil { // saves looking at each file of an archive
+		if !isPromising && e.Type().IsRegular() && !w.Has(p) { // saves looking at each file of an archive
 			all.lacking = append(all.lacking, p)
 			continue
 		}
@@ -292,23 +277,21 @@ func (w *search) visitEntries(dir, resolved string, above []fs.FileInfo) (all se
 
 // isCandidate applies the rules of the working directory, such as --without and the one for hidden files.
 func (w *search) isCandidate(p, resolved string, e fs.DirEntry) bool {
-	if project.IsWithin(filepath.ToSlash(w.Origin.Here), filepath.ToSlash(resolved)) {
+	if project.IsWithin(filepath.ToSlash(w.Here), filepath.ToSlash(resolved)) {
 		return false
 	}
 	why := w.whyLeftOut(p, e, false)
-	if why == "" && filelist.CheckPath(w.stored(p)) != nil {
-		why = ofBadName
+	if why == 0 && filelist.CheckPath(project.Stored(w.Directory, p)) != nil {
+		why = BadName
 	}
-	if why == "" || why == ofGit || why == ofOtherRows {
+	if why == 0 || why == Ignored || why == OtherRows {
 		return true
 	}
 
-	if w.isInDataset(path.Dir(p)) {
-		w.Origin.LeftOut = append(w.Origin.LeftOut, p)
-	}
 	wouldBelong := w.tracked[gitName(resolved)] || w.promises[gitName(resolved)]
-	if wouldBelong && why != noContent && why != ofOwnRows {
-		w.note(notSent+why, p)
+	if !wouldBelong && why != Excluded {
+		why = Unneeded
 	}
+	w.leave(p, why)
 	return false
 }

@@ -1,0 +1,55 @@
+package project
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// ListIgnored returns what git ignores in a directory. The path of a directory ends with "/".
+func ListIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {
+	return ListFiles(ctx, dir, options, "--others", "--ignored", "--exclude-standard", "--directory")
+}
+
+// ListFiles runs "git OPTIONS ls-files WHICH" in a directory.
+func ListFiles(ctx context.Context, dir string, options []string, which ...string) ([]string, error) {
+	words := slices.Concat(options, []string{"-c", "core.fsmonitor=", "ls-files", "-z"}, which)
+	git := exec.CommandContext(ctx, "git", words...)
+	git.Dir = dir
+	out, err := git.Output()
+	return slices.Sorted(slices.Values(SplitAtNUL(out))), err
+}
+
+// SplitAtNUL splits the output of git's option -z.
+func SplitAtNUL(out []byte) []string {
+	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 })
+}
+
+// ListWithoutRepository is ListIgnored by only the .gitignore files in a directory.
+func ListWithoutRepository(ctx context.Context, dir string) ([]string, error) {
+	empty, err := os.MkdirTemp("", "consort-git-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(empty)
+	if err := exec.CommandContext(ctx, "git", "--git-dir", empty, "init", "--quiet", "--template=").Run(); err != nil {
+		return nil, err
+	}
+	return ListIgnored(ctx, dir, "--git-dir", empty, "--work-tree", ".")
+}
+
+// IsIgnored asks git about one path, so it does not depend on which directories are uploaded.
+func (d Dir) IsIgnored(ctx context.Context, p string) bool {
+	dir := filepath.Dir(d.Local(p))
+	if RepositoryOf(dir) != "" {
+		return exec.CommandContext(ctx, "git", "-C", dir, "-c", "core.fsmonitor=", "check-ignore", "--quiet", d.Local(p)).Run() == nil
+	}
+	if !d.Exists(".gitignore") {
+		return false
+	}
+	ignored, _ := ListWithoutRepository(ctx, d.Here) // the selection reports a failure
+	return slices.ContainsFunc(ignored, func(entry string) bool { return IsWithin(p, strings.TrimSuffix(entry, "/")) })
+}

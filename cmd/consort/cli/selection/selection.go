@@ -1,0 +1,100 @@
+// Package selection decides which files of a project a job receives. Select returns a List, which has the reason for
+// each path and never changes. Paths are those of package project.
+//
+//   - reasons.go: the reasons and their messages; list.go: the List, and the lists that are derived from it
+//   - walk.go: the working directory and the named paths; rules.go: what is left out there and everywhere
+//   - search.go: the extras; produced.go: outputs of earlier jobs; trim.go: too many extras
+//   - modules.go: the code that a script loads; checkpoints.go: saved state; hashes.go: the content
+//
+// Extras are the files and directories that a job gets although they are neither ordinary files of the working
+// directory nor named: the rest of the project, and ignored files that earlier jobs have produced. Nobody has asked for
+// them, so they never cause a question or a refusal. They are left out instead, with a warning.
+package selection
+
+import (
+	"context"
+	"io/fs"
+
+	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
+)
+
+// Request is what a command says about its files.
+type Request struct {
+	project.Dir
+	Directory string // the stored path of the working directory
+	Results   string // the absolute directory for the outputs
+
+	Names      []Name   // in the order of the command, which begins with the script
+	Rows       []string // the files of rows; other rows do not get them, unless they are also among Names
+	Imported   []string // the code that the script loads
+	PythonPath []string
+	OutputDirs []string // the job gets these directories even if they do not exist here
+	Without    []string // patterns
+
+	Script      string // may be empty
+	Image       string // travels as a package
+	Sweep       string // its name
+	Code        []byte // the command, the script and its modules; only for a sweep
+	Checkpoints project.Checkpoints
+
+	Own    []fs.FileInfo // files that belong to the command and not to the script, such as its log
+	Secret []fs.FileInfo // keys and tokens, which are never sent
+
+	OnlyNamed      bool // the rest of the project is not searched
+	SkipsNotebooks bool // notebooks are sent only by name
+	IsConfirmed    bool // the user agrees to a large upload
+	IsRepeatable   bool // the same command again must find the same job, so it gets no newer outputs
+
+	Produced  history.Produced
+	CommandID string // as in history.ProducedFile
+	Main      string // likewise
+
+	Hashes *hashindex.Index                 // nil: no file is read; then Produced must be empty
+	Notef  func(format string, args ...any) // for what must be said at once
+}
+
+// Name is a path in a command. It need not exist, because the script may write it. If the reason is one for leaving it
+// out, the list only records that.
+type Name struct {
+	Path   string
+	Reason Reason
+}
+
+// WorkingDir is the Name for the ordinary files of the working directory.
+var WorkingDir = Name{".", InWorkingDir}
+
+// walk builds a List. Nothing else writes to one.
+type walk struct {
+	*List
+	ctx context.Context
+
+	visited map[string]bool // named paths
+	ignored map[string]bool // by git
+	links   []string        // among the sent paths
+}
+
+// Select returns the files of a command.
+func Select(ctx context.Context, r Request) (*List, error) {
+	list := &List{
+		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: Notes{},
+		skipped: map[string]Reason{}, emptyMetadata: map[string]File{},
+	}
+	w := &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]bool{}}
+
+	steps := []func() error{
+		w.addNames, w.addRows, w.addCheckpoints, w.addModules, w.addOutputDirs, w.addExtras, w.settleCheckpoints,
+		w.limitExtras, w.hashFiles,
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	w.checkLinks()
+	return w.List, nil
+}
+
+// IsVariation reports whether the command is one of several independent runs, each with its own directory for results.
+func (r *Request) IsVariation() bool { return r.Sweep != "" || r.Results != r.Here }

@@ -1,0 +1,252 @@
+package selection
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
+	"consort/shared/delivery"
+	"consort/shared/filelist"
+	"consort/shared/script"
+)
+
+// newProject runs shell commands in the working directory ~/study/work of a new user, and returns the default request.
+func newProject(t *testing.T, commands string) Request {
+	home := delivery.WithoutLinks(t.TempDir())
+	t.Setenv("HOME", home) // git must not read the developer's own list of ignored files
+	t.Setenv("XDG_CONFIG_HOME", "")
+
+	dir := project.Dir{Here: home + "/study/work"}
+	if err := os.MkdirAll(dir.Here, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	shell(t, dir, commands)
+	dir.Levels = project.LevelsUp(dir.Shown(project.Of(dir.Here)))
+	return Request{Dir: dir, Results: dir.Here, Names: []Name{WorkingDir}, Hashes: hashindex.Open("", dir.Here), Notef: t.Logf}
+}
+
+func shell(t *testing.T, dir project.Dir, commands string) {
+	t.Helper()
+	cmd := exec.Command("bash", "-ec", commands)
+	cmd.Dir = dir.Here
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", commands, err, out)
+	}
+}
+
+// inRepository makes ~/study the project, and tracks what the commands create there.
+func inRepository(commands string) string { return "cd ..; git init -q; " + commands + "; git add .; " }
+
+func mustSelect(t *testing.T, r Request) *List {
+	t.Helper()
+	list, err := Select(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+// sentPaths ends directories with "/".
+func sentPaths(list *List) string {
+	var paths []string
+	for p, f := range list.All() {
+		if f.Info.IsDir() {
+			p += "/"
+		}
+		paths = append(paths, p)
+	}
+	slices.Sort(paths)
+	return strings.Join(paths, ", ")
+}
+
+func notesOf(list *List) (text string) {
+	show := func(format string, args ...any) { text += fmt.Sprintf(format, args...) + "\n" }
+	list.Notes(func(string) bool { return false }).Print(show, show)
+	return text
+}
+
+func TestSelect(t *testing.T) {
+	const ignored = `mkdir plots raw; printf '*.png\nraw/\n*.dat\n' >.gitignore; touch a plots/old.png raw/1 x.dat`
+	const out = "git init -q; echo out/ >.gitignore; mkdir out; cd out; "
+	const store = out + "mkdir m.zarr; echo {} >m.zarr/.zarray; echo 1 >m.zarr/0"
+	data := inRepository("mkdir data; touch data/a; echo '*.big' >.gitignore")
+	type reasons = map[string]Reason
+
+	for _, c := range []struct {
+		name, files      string
+		produced, then   string // the files that a job has delivered, and shell commands after that
+		without, results string
+		names            []Name
+		rows             []string
+		sent, note       string
+		why              reasons
+	}{
+		{name: "plain files", files: "mkdir d e; echo 1 | tee 'a b.txt' d/f; touch empty", sent: "a b.txt, d/, d/f, e/, empty"},
+		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden; if the job needs it, add it with --with: .env"},
+		{name: "hidden but named", files: "touch .env", names: []Name{{".env", With}}, sent: ".env", why: reasons{".env": With}},
+		{name: "caches", files: "mkdir __pycache__; touch a __pycache__/a.pyc .DS_Store", sent: "a"},
+		{name: "virtual environment", files: "mkdir v; touch a v/pyvenv.cfg", sent: "a", note: "virtual environment: v"},
+		{
+			name: "ignored by git", files: "git init -q; " + ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw",
+			why: reasons{"a": InWorkingDir, "raw": Parent, "raw/1": Ignored, "x.dat": Ignored},
+		},
+		{name: "ignored without a repository", files: ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
+		{
+			name: "ignored but matched", files: ignored, names: []Name{{"x.dat", Matched}}, sent: "a, plots/, raw/, x.dat",
+			note: "an argument matches them: x.dat",
+		},
+		{name: "without", files: "mkdir d; touch a big.log d/b.log", without: "*.log", sent: "a, d/", why: reasons{"d/b.log": Excluded}},
+		{name: "directory of the results", files: "mkdir out; touch a out/b", results: "out", sent: "a", note: "saved there"},
+		{
+			name: "symbolic links", sent: "../common/, common/, common/a, link", note: "are followed",
+			files: `git init -q ..; echo 'secret*' >../.gitignore; mkdir ../common; touch ../common/{a,secret,.env}
+				ln -s ../common .; ln -s ../common/a link`,
+		},
+		{name: "link and its target", files: "mkdir -p far/raw; ln -s far/raw .", sent: "far/, far/raw/, raw/", note: "raw and far/raw"},
+		{name: "no regular files", files: "ln -s none broken; ln -s . loop; mkfifo pipe", note: "broken, loop, pipe"},
+		{
+			name: "rows", files: "touch a b", names: []Name{{"a", Named}}, rows: []string{"a", "b"}, sent: "a, b",
+			why: reasons{"a": Named, "b": OfRow},
+		},
+
+		{name: "tracked", files: data, sent: "../data/, ../data/a", why: reasons{"../data": Place, "../data/a": Tracked}},
+		{name: "hidden above", files: inRepository("touch .env"), note: "hidden; if the job needs it, add it with --with: ../.env"},
+		{name: "hidden and untracked", files: "git init -q ..; touch ../.env"},
+		{
+			name: "untracked and ignored", files: data + "mkdir -p fig/png; touch data/b.big private",
+			sent: "../data/, ../data/a, ../fig/, ../fig/png/", note: "not in git; if the job needs it, add it with --with: ../data/b.big, ../private",
+		},
+		{name: "without above", files: data, without: "../data", why: reasons{"../data/a": Excluded}},
+		{
+			name: "links above", files: inRepository("touch a ../private; ln -s a near; ln -s ../private far; ln -s . loop"),
+			sent: "../a, ../near", note: "../far",
+		},
+		{name: "link to a hidden file", files: inRepository("touch .env; ln -s .env a"), note: "--with: ../a"},
+		{name: "link to an archive", files: "git init -q ..; mkdir -p ~/far/x; ln -s ~/far ..", sent: "../far/", note: "--with: ../far"},
+		{name: "no journal", files: inRepository("touch lab") + "touch lab-journal", sent: "../lab", note: "../lab-journal"},
+		{name: "metadata of a package", files: inRepository("echo '*.egg-info' >.gitignore; mkdir {.,work}/p.egg-info")},
+		{name: "deleted but tracked", files: data + "rm data/a", sent: "../data/"},
+		{name: "ignored subdirectories", files: out + "mkdir -p a/b", sent: "out/, out/a/, out/a/b/"},
+
+		{
+			name: "produced and edited", files: out + "echo 1 | tee a b", produced: "out/a out/b", then: "echo 2 >out/b",
+			sent: "out/, out/a", note: Edited.Message() + ": out/b", why: reasons{"out/a": Produced, "out/b": Edited},
+		},
+		{
+			name: "produced store", files: store, produced: "out/m.zarr/.zarray out/m.zarr/0",
+			sent: "out/, out/m.zarr/, out/m.zarr/.zarray, out/m.zarr/0",
+		},
+		{
+			name: "half of a store", files: store, produced: "out/m.zarr/.zarray out/m.zarr/0", then: "touch out/m.zarr/1",
+			sent: "out/", note: "git ignores it",
+		},
+		{
+			name: "database with a new journal", files: out + "printf 'SQLite format 3' >r.db", produced: "out/r.db",
+			then: "touch out/r.db-wal", sent: "out/, out/r.db, out/r.db-wal", why: reasons{"out/r.db-wal": Companion},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newProject(t, c.files)
+			r.Names = append(r.Names, c.names...)
+			r.Rows = c.rows
+			r.Without = strings.Fields(c.without)
+			r.Results = r.Local(c.results)
+			r.Produced.Files = map[string]history.ProducedFile{}
+			for p := range strings.FieldsSeq(c.produced) {
+				text, err := os.ReadFile(r.Local(p))
+				if err != nil {
+					t.Fatal(err)
+				}
+				r.Produced.Files[r.Local(p)] = history.ProducedFile{SHA256: filelist.Hash(text), Size: int64(len(text)), Command: "earlier"}
+			}
+			shell(t, r.Dir, c.then)
+			list := mustSelect(t, r)
+
+			if got := sentPaths(list); got != c.sent {
+				t.Errorf("sent %q, want %q", got, c.sent)
+			}
+			if got := notesOf(list); !strings.Contains(got, c.note) || c.note == "" && got != "" {
+				t.Errorf("got the notes %q, want %q", got, c.note)
+			}
+			for p, want := range c.why {
+				if got := list.why(p); got != want {
+					t.Errorf("the reason for %s is %d, want %d", p, got, want)
+				}
+			}
+			if idle := list.IdlePatterns(); len(idle) > 0 {
+				t.Errorf("the patterns %q match nothing, want all to match", idle)
+			}
+		})
+	}
+}
+
+// why returns the reason of a path, or of the directory with which it is left out.
+func (l *List) why(p string) Reason {
+	why := l.sent[p].Reason
+	for part := range project.WithFolders(p) {
+		why = cmp.Or(why, l.leftOut[part])
+	}
+	return why
+}
+
+func TestLeftOutOfDatasets(t *testing.T) {
+	r := newProject(t, "mkdir -p m.zarr/x; echo '*.tmp' >.gitignore; touch .env m.zarr/{.zgroup,.note,x/0,x/1.tmp,x/2}; ln -s none m.zarr/l")
+	r.Without = []string{"2"}
+	got := mustSelect(t, r).LeftOutOfDatasets()
+	if want := []string{"m.zarr/.note", "m.zarr/l", "m.zarr/x/1.tmp", "m.zarr/x/2"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestEmptyDirectoriesAreLimited(t *testing.T) {
+	list := mustSelect(t, newProject(t, "git init -q ..; mkdir -p ../a/{1..1000} ../b/{1..100} ../figures/png"))
+	notes := notesOf(list)
+	if list.Len() > maxEmptyDirs+2*minEmptyDirs || !list.Has("../figures/png") || !strings.Contains(notes, "../a, ../b") {
+		t.Errorf("got %d directories and %q, want about %d with ../figures/png, and a warning", list.Len(), notes, maxEmptyDirs)
+	}
+}
+
+func TestLargestGroupIsLeftOut(t *testing.T) {
+	const files = "mkdir big small; seq 100 >big/1; seq 2 >big/2; seq 3 >big/read.py; seq 4 >small/1; seq 5 >work/a"
+	list := mustSelect(t, newProject(t, inRepository(files)))
+	var missing filelist.List
+	for p, f := range list.All() {
+		if !f.Info.IsDir() {
+			missing = append(missing, list.Entry(p, f))
+		}
+	}
+
+	for limit, want := range map[int64]string{1000: "", 100: "../big/1 ../big/2", 5: ""} {
+		if got := strings.Join(list.Excess(missing, Amount{Bytes: limit, Files: 100}), " "); got != want {
+			t.Errorf("with a limit of %d bytes, left out %q, want %q", limit, got, want)
+		}
+	}
+}
+
+func TestDerivedListsLeaveTheOriginal(t *testing.T) {
+	r := newProject(t, inRepository("touch old new work/row"))
+	r.Rows = []string{"row"}
+	list := mustSelect(t, r)
+	var stored script.Folder
+	for _, p := range []string{"../old", "row"} {
+		stored = append(stored, script.File{Entry: list.Entry(p, list.File(p))})
+	}
+
+	forSweep, aside := list.ForSweep(stored)
+	if sentPaths(forSweep) != "../old, row" || !slices.Equal(aside, []string{"../new"}) || forSweep.why("row") != OfStoredRow {
+		t.Errorf("the sweep gets %q without %q, want ../old and the row's file for all rows", sentPaths(forSweep), aside)
+	}
+	if trimmed := list.Drop(TooLarge, []string{"../old"}); trimmed.Has("../old") || trimmed.why("../old") != TooLarge {
+		t.Errorf("after Drop, the list has %q, want ../old to be left out as too large", sentPaths(trimmed))
+	}
+	if sentPaths(list) != "../new, ../old, row" || list.why("row") != OfRow || notesOf(list) != "" {
+		t.Errorf("the original has %q and the notes %q, want it unchanged", sentPaths(list), notesOf(list))
+	}
+}
