@@ -171,13 +171,18 @@ func (r *scriptRun) makeNextVersion(ctx context.Context, old *userapi.Sweep, ear
 	changes := r.script.Compare(folder, r.flags.replace)
 	if !r.flags.replace {
 		verdict, err := r.script.AskRows(ctx, r.c, old, folder, changes)
-		if err == nil && verdict.IsUnread {
+		switch {
+		case err != nil:
+		case !verdict.IsUnread:
+			changes.Edits = slices.Compact(slices.Sorted(slices.Values(append(changes.Edits, verdict.Read...))))
+		case verdict.IsComplete && r.script.IsEarlierOwn: // to download the results needs no new version
+			changes = changes.AsUnread()
+		default:
 			err = r.tryToKeepRows(ctx, earlier, folder, changes)
 		}
 		if err != nil || r.keepsRows {
 			return nil, err
 		}
-		changes.Edits = slices.Compact(slices.Sorted(slices.Values(append(changes.Edits, verdict.Read...))))
 	}
 	if changes.Edits == nil {
 		r.script.KeepStored(folder, changes)

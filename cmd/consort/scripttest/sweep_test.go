@@ -60,28 +60,29 @@ func TestRefinedSweepInPython(t *testing.T) {
 func TestManuscriptAndSweep(t *testing.T) {
 	testenv.Need(t, "git")
 	u := atDev(t)
-	u.ok(`git init -q ~/study; cd ~/study; mkdir paper obs work; echo intro >paper/ms.tex; echo 1 >obs/flux; echo a >notes
+	u.ok(`git init -q ~/thesis; cd ~/thesis; mkdir paper obs work; echo intro >paper/ms.tex; echo 1 >obs/flux; echo a >notes
 		echo 'cat obs/flux >out; if [ $1 = 5 ]; then cat notes >>out; fi' >row.sh; git add .`)
 	grid := func(rows string) string {
-		return "cd ~/study; consort run --name grid --each s=" + rows + " row.sh {s}"
+		return "cd ~/thesis; consort run --name grid --each s=" + rows + " row.sh {s}"
 	}
-	const edit = "echo more >>~/study/paper/ms.tex; "
+	const edit = "echo more >>~/thesis/paper/ms.tex; "
 	u.ok(grid("1,2"))
 	u.ok(edit+grid("1,2,3"), "new jobs for 1 row", "No row has read these changed files", ": paper/ms.tex\n")
-	u.ok(edit+"echo b >~/study/notes; "+grid("5")+"; cat grid/5/out", "new jobs for 1 row", "1\nb\n")
-	u.ok(edit+"touch ~/study/paper/ms.pdf; "+grid("1,2"), "nothing is missing", "add --again: paper/ms.pdf\n")
+	u.ok(edit+"echo b >~/thesis/notes; "+grid("5")+"; cat grid/5/out", "1\nb\n")
+	u.ok(edit+grid("1,2"), "nothing is missing", "Nothing to upload", "!paper/ms.tex")
+	u.ok("touch ~/thesis/paper/ms.pdf; "+grid("1,4"), "new jobs for 1 row", "add --again: paper/ms.pdf\n")
 
 	// Only a row of an older version, which this command lacks, has read the notes.
-	u.want(125, "echo c >~/study/notes; "+grid("6"), "has changed: notes\n")
-	u.want(125, "echo b >~/study/notes; "+edit+strings.Replace(grid("6"), "row.sh", "--env A=1 row.sh", 1), "has changed: ")
-	u.want(125, "echo 2 >~/study/obs/flux; "+grid("6"), "obs/flux")
+	u.want(125, "echo c >~/thesis/notes; "+grid("6"), "has changed: notes\n")
+	u.want(125, "echo b >~/thesis/notes; "+edit+strings.Replace(grid("6"), "row.sh", "--env A=1 row.sh", 1), "Nothing was started")
+	u.want(125, "echo 2 >~/thesis/obs/flux; "+grid("6"), "obs/flux")
 
 	// The path is in a configuration file, so the script does not mention the data above the working directory.
-	u.ok(`cd ~/study/work; echo ../obs/flux >config; echo 'cat $(cat config) >out' >fit.sh`)
-	const fit = "cd ~/study/work; consort run --name fit --each s=1,%d fit.sh {s}"
+	u.ok(`cd ~/thesis/work; echo ../obs/flux >config; echo 'cat $(cat config) >out' >fit.sh`)
+	const fit = "cd ~/thesis/work; consort run --name fit --each s=1,%d fit.sh {s}"
 	u.ok(fmt.Sprintf(fit, 2))
 	u.ok(edit+fmt.Sprintf(fit, 3), "new jobs for 1 row", ": ../paper/ms.tex\n")
-	u.want(125, "echo 3 >~/study/obs/flux; "+fmt.Sprintf(fit, 4), "has changed: ../obs/flux\n")
+	u.want(125, "echo 3 >~/thesis/obs/flux; "+fmt.Sprintf(fit, 4), "has changed: ../obs/flux\n")
 }
 
 // TestManuscriptHidesNoOtherChange edits an unread file together with something else that must stop a sweep.
@@ -91,6 +92,7 @@ func TestManuscriptHidesNoOtherChange(t *testing.T) {
 	const edit = "echo more >>ms.tex; "
 	const files = "consort run --name files -d ~/files --each f=@'in/*' do.sh {f}"
 	u.ok(files)
+	u.ok(edit+files, "nothing is missing", "Nothing to upload")
 	u.ok(edit+"echo 3 >in/c; "+files, "new jobs for 1 row")
 	u.want(125, edit+"echo 2 >in/a; "+files, "has changed: ms.tex\n")
 
@@ -98,6 +100,11 @@ func TestManuscriptHidesNoOtherChange(t *testing.T) {
 	u.ok(table)
 	u.ok(edit+"echo second,2 >>~/rows.csv; "+table, "new jobs for 1 row")
 	u.want(125, edit+"sed -i s/first,1/first,7/ ~/rows.csv; "+table, "has changed: ms.tex\n")
+
+	const named = "consort run --name named -d ~/named --rows ~/files.csv do.sh {f}"
+	u.ok(`printf 'row,f\nfirst,@in/a\n' >~/files.csv; ` + named)
+	u.ok(edit+"echo second,@in/b >>~/files.csv; "+named, "new jobs for 1 row")
+	u.want(125, edit+"echo 4 >in/b; "+named, "has changed: ms.tex\n")
 
 	const waits = "consort run --detach --site nowhere --name waits --each a=1,2 do.sh {a}"
 	u.ok(waits)

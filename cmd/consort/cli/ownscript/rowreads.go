@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"consort/cmd/consort/cli/history"
 	"consort/shared/script"
-	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -19,8 +17,9 @@ import (
 
 // Verdict is the answer of the rows. The zero value leaves the decision to Changes.
 type Verdict struct {
-	Read     []string // changed files that a row has read, and that stop the sweep
-	IsUnread bool     // all rows have ended, and none has read or may have read a changed file
+	Read       []string // changed files that a row has read, and that stop the sweep
+	IsUnread   bool     // all rows have ended, and none has read or may have read a changed file
+	IsComplete bool     // each row of the command has completed, so none would run
 }
 
 // AskRows fetches the jobs of the rows, unless their answer cannot matter. folder belongs to the sweep's version.
@@ -43,7 +42,7 @@ func (s *Script) AskRows(ctx context.Context, c *userapi.Client, old *userapi.Sw
 		}
 	}
 
-	isEdited, err := s.editedRows()
+	comparison, err := s.compareRows()
 	if err != nil {
 		return Verdict{}, err
 	}
@@ -63,7 +62,9 @@ func (s *Script) AskRows(ctx context.Context, c *userapi.Client, old *userapi.Sw
 				return Verdict{}, err
 			}
 			for i, job := range jobs {
-				verdict.IsUnread = verdict.IsUnread && !isEdited(some[i], job)
+				if isEdited := comparison.add(some[i], job); isEdited {
+					verdict.IsUnread = false
+				}
 			}
 			for p, access := range accessTo(changed, index, jobs) {
 				verdict.IsUnread = false
@@ -76,6 +77,7 @@ func (s *Script) AskRows(ctx context.Context, c *userapi.Client, old *userapi.Sw
 			}
 		}
 	}
+	verdict.IsComplete = len(comparison.missing) == 0 && (comparison.lines == nil || len(comparison.lines) == old.Counts.Rows)
 	return verdict, nil
 }
 
@@ -156,23 +158,4 @@ func accessTo(paths []string, index script.Index, jobs []*userapi.Job) map[strin
 		access[p] = f.Access
 	}
 	return access
-}
-
-// editedRows returns a test for the rows whose own file or values may differ in this command. With a new version, the
-// server would keep such a row without an objection.
-func (s *Script) editedRows() (func(userapi.SweepRow, *userapi.Job) bool, error) {
-	lists, err := s.rowLists()
-	pathsOf := s.SitePaths()
-	isName := func(column string) bool { return strings.EqualFold(column, sweep.RowColumn) }
-	hasNames := s.Rows.Table != nil && slices.ContainsFunc(s.Rows.Table.Columns, isName) // else the cells are the name
-
-	return func(row userapi.SweepRow, job *userapi.Job) bool {
-		for _, in := range job.Inputs {
-			now, isAsked := lists["@"+row.Cells[in.Name]]
-			if in.Source == "upload" && (isAsked || hasNames) && now.SHA256 != in.SHA256 {
-				return true
-			}
-		}
-		return hasNames && pathsOf(row.Cells) == nil
-	}, err
 }

@@ -224,6 +224,14 @@ func (r *Rows) template(argument string) string {
 	return strings.NewReplacer(append(pairs, "{", escape("{"))...).Replace(argument)
 }
 
+// canonical makes a cell comparable with the server's, which writes a number anew.
+func (c *column) canonical(cell string) string {
+	if x, err := strconv.ParseFloat(cell, 64); err == nil && c.values == definition.Double {
+		return fmt.Sprint(x)
+	}
+	return cell
+}
+
 // cell returns the cell of a column in a row.
 func (r *Rows) cell(c *column, row int) string {
 	for _, n := range r.lengths[:c.axis] {

@@ -186,11 +186,7 @@ func (s *Script) SitePaths() func(cells map[string]string) []string {
 	columns := slices.DeleteFunc(slices.Clone(s.Rows.columns), func(c *column) bool { return c.kind != ofValues })
 	keyOf := func(cells map[string]string) (key string) {
 		for _, c := range columns {
-			cell := cells[script.Field(c.name)]
-			if x, err := strconv.ParseFloat(cell, 64); err == nil && c.values == definition.Double { // the server writes it anew
-				cell = fmt.Sprint(x)
-			}
-			key += strconv.Quote(cell)
+			key += strconv.Quote(c.canonical(cells[script.Field(c.name)]))
 		}
 		return key
 	}

@@ -39,13 +39,17 @@ func (s *Script) Renew() error {
 
 // Changes are the differences between the files and the folder of a stored sweep. To save a file without a change is none.
 type Changes struct {
-	Edits []string // these stop the sweep, unless its rows have not read them
-	Minor []string // the sweep can continue with its stored versions of these
-	added []string // new files that nothing names
+	Edits  []string // these stop the sweep, unless its rows have not read them
+	Minor  []string // the sweep can continue with its stored versions of these
+	added  []string // new files that nothing names
+	unread []string // see AsUnread
 }
 
 // All returns the edits and the minor changes, sorted.
 func (c Changes) All() []string { return slices.Sorted(slices.Values(slices.Concat(c.Edits, c.Minor))) }
+
+// AsUnread returns changes that neither stop the sweep nor cause a warning.
+func (c Changes) AsUnread() Changes { return Changes{added: c.added, unread: c.All()} }
 
 // Has reports whether a path is among All.
 func (c Changes) Has(p string) bool {
@@ -99,7 +103,7 @@ func (s *Script) KeepStored(earlier script.Folder, c Changes) {
 		s.warnf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
 			s.RerunFlag(), project.Some(slices.Sorted(slices.Values(c.added))))
 	}
-	s.files = s.files.Drop(selection.NotInSweep, slices.Concat(c.added, c.Minor))
+	s.files = s.files.Drop(selection.NotInSweep, slices.Concat(c.added, c.Minor, c.unread))
 	s.tooNew = c.added
 	s.Folder = earlier
 }

@@ -62,7 +62,7 @@ func (l *List) Paths(isWanted func(string, File) bool) (paths []string) {
 func (l *List) LeftOutOfDatasets() (paths []string) {
 	byDir := map[string][]string{}
 	for p := range l.leftOut {
-		if !l.sent[p].Reason.IsNamed() {
+		if f := l.sent[p]; !l.Has(p) || f.Info.IsDir() && !f.Reason.IsNamed() {
 			byDir[path.Dir(p)] = append(byDir[path.Dir(p)], p)
 		}
 	}
