@@ -159,7 +159,9 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 
 // makeNextVersion makes the definition for a stored sweep, and returns the files that have changed. The sweep keeps the
 // defaults that it was created with, until it gets a new version.
-func (r *scriptRun) makeNextVersion(ctx context.Context, old *userapi.Sweep, earlier *definition.Bundle, folder script.Folder) ([]string, error) {
+func (r *scriptRun) makeNextVersion(
+	ctx context.Context, old *userapi.Sweep, earlier *definition.Bundle, folder script.Folder,
+) ([]string, error) {
 	if r.again || r.cmd.Flags().Changed("only-failed") || r.keepsRows {
 		return r.renew(ctx, earlier, folder)
 	}

@@ -23,7 +23,9 @@ type Verdict struct {
 }
 
 // AskRows fetches the jobs of the rows, unless their answer cannot matter. folder belongs to the sweep's version.
-func (s *Script) AskRows(ctx context.Context, c *userapi.Client, old *userapi.Sweep, folder script.Folder, changes Changes) (Verdict, error) {
+func (s *Script) AskRows(
+	ctx context.Context, c *userapi.Client, old *userapi.Sweep, folder script.Folder, changes Changes,
+) (Verdict, error) {
 	changed := changes.All()
 	hasEnded := old.Counts.Ended()-old.Counts.Held == old.Counts.Rows
 	mayBeUnread := hasEnded && s.canBeUnread(changed, folder)

@@ -121,7 +121,8 @@ func TestSelect(t *testing.T) {
 		{name: "hidden and untracked", files: "git init -q ..; touch ../.env"},
 		{
 			name: "untracked and ignored", files: data + "mkdir -p fig/png; touch data/b.big private",
-			sent: "../data/, ../data/a, ../fig/, ../fig/png/", note: "not in git; if the job needs it, add it with --with: ../data/b.big, ../private",
+			sent: "../data/, ../data/a, ../fig/, ../fig/png/",
+			note: "not in git; if the job needs it, add it with --with: ../data/b.big, ../private",
 		},
 		{name: "without above", files: data, without: "../data", why: reasons{"../data/a": Excluded}},
 		{
