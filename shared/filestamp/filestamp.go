@@ -3,6 +3,8 @@
 package filestamp
 
 import (
+	"io/fs"
+	"os"
 	"strconv"
 	"time"
 )
@@ -41,4 +43,9 @@ func Identity(path string) string {
 		return ""
 	}
 	return strconv.FormatUint(inode, 36) + "." + strconv.FormatInt(born, 36)
+}
+
+// IsSameVersion compares two results of Stat. It notices a write during one command, and proves nothing beyond that.
+func IsSameVersion(a, b fs.FileInfo) bool {
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }

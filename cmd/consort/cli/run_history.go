@@ -193,25 +193,13 @@ func (r *scriptRun) recordSweep(change *userapi.SweepChange) {
 	r.saveSubmission(step.ID, true)
 }
 
-// jobThatRan returns the job whose attempts have the reads of a job. A deleted job has no attempts.
-func jobThatRan(ctx context.Context, c *userapi.Client, job *userapi.Job) (*userapi.Job, error) {
-	if job.ReusedFrom == "" {
-		return job, nil
-	}
-	ran, err := c.Job(ctx, job.ReusedFrom)
-	if isLastingRefusal(err) {
-		return new(userapi.Job), nil
-	}
-	return ran, err
-}
-
 // noteJob completes the step of a single job whose files have arrived.
 func (f *scriptFiles) noteJob(ctx context.Context, job *userapi.Job) error {
 	step := f.origin.Step
 	if step.IsDelivered || !uws.Phase(job.Phase).Final() {
 		return nil
 	}
-	ran, err := jobThatRan(ctx, f.c, job)
+	ran, err := history.JobThatRan(ctx, f.c, job)
 	if err != nil {
 		return err
 	}
@@ -246,7 +234,7 @@ func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *us
 	isCurrent := row.DefinitionVersion == "" || row.DefinitionVersion == step.Version
 	if isComplete && !isKnown {
 		f.origin.NoteFetchedRow(ctx, dir, row.Job)
-		job, err = f.rowThatRan(ctx, job)
+		job, err = history.JobThatRan(ctx, f.c, job)
 	}
 	if err != nil {
 		return err
@@ -273,20 +261,6 @@ func (f *scriptFiles) noteRow(ctx context.Context, row userapi.SweepRow, job *us
 		step.Inputs.IsWhole = false
 	}
 	return nil
-}
-
-func (f *scriptFiles) rowThatRan(ctx context.Context, job *userapi.Job) (*userapi.Job, error) {
-	if job.Definition != "" {
-		return jobThatRan(ctx, f.c, job)
-	}
-	whole, err := f.c.Job(ctx, job.ID)
-	if isLastingRefusal(err) {
-		return job, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return jobThatRan(ctx, f.c, whole)
 }
 
 // noteSweep completes the step of a sweep with the rows that it keeps from the previous command.

@@ -2,6 +2,8 @@ package history
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -85,6 +87,21 @@ func (r *Record) Link(f *Input, made Product, path, resolved string) {
 // Family is the same for the files of one type in one directory.
 func Family(path string) string {
 	return filepath.Join(filepath.Dir(path), "*"+strings.ToLower(filepath.Ext(path)))
+}
+
+// JobThatRan returns the job whose attempts have the reads of a job, of which only the id may be known. A deleted job is
+// empty.
+func JobThatRan(ctx context.Context, c *userapi.Client, job *userapi.Job) (_ *userapi.Job, err error) {
+	if job.Definition == "" {
+		job, err = c.Job(ctx, job.ID)
+	}
+	if err == nil && job.ReusedFrom != "" {
+		job, err = c.Job(ctx, job.ReusedFrom)
+	}
+	if _, isRefused := errors.AsType[*userapi.Problem](err); isRefused && !userapi.IsTemporary(err) {
+		return new(userapi.Job), nil
+	}
+	return job, err
 }
 
 // Observe notes what a job has read in the attempt with its results, and in the parts which that attempt continues.

@@ -149,7 +149,7 @@ func set[V any](m *map[string]V, key string, value V) {
 
 // NoteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.
 func (o *Origin) NoteFetchedRow(ctx context.Context, dir, job string) {
-	row := ReadRowFolder(dir)
+	row := delivery.ReadRowFolder(dir)
 	if row.Job != job {
 		return
 	}

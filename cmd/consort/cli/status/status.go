@@ -18,6 +18,7 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/shellword"
 )
 
@@ -77,6 +78,7 @@ type Project struct {
 	resolved map[string]string              // see withoutLinks
 	listed   map[string]map[string][]string // history.Families by directory
 	appeared map[string][]string            // see newOwnFiles
+	selected map[string]*selection.List     // see defaultFiles
 	changed  map[*history.Step]string       // see changedSource
 	stale    map[string]string              // the files to delete, with the reasons
 	warnings []string
@@ -89,6 +91,7 @@ func New(record *history.Record, top, here string) *Project {
 		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
+		selected: map[string]*selection.List{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {
