@@ -134,9 +134,9 @@ var clientLayers = [][]string{
 	{"cmd/consort/cli/ownscript"},
 	{"cmd/consort/cli/receive"},
 	{"cmd/consort/cli/selection"},
-	{"cmd/consort/cli/history"},
+	{"cmd/consort/cli/history", "cmd/consort/cli/citation"},
 	{"cmd/consort/cli/project", "cmd/consort/cli/hashindex", "cmd/consort/cli/ownscript/lists", "cmd/consort/cli/leaks",
-		"cmd/consort/cli/samedata", "cmd/consort/cli/citation", "cmd/consort/cli/remote", "cmd/consort/cli/screen",
+		"cmd/consort/cli/samedata", "cmd/consort/cli/remote", "cmd/consort/cli/screen",
 		"cmd/consort/cli/move/installation"},
 }
 
