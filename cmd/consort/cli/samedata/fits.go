@@ -92,11 +92,11 @@ func readHeader(s *source, hdu int) (*fits.Header, error) {
 		return nil, nil
 	}
 	if hdu > 0 && string(start) != fits.ExtensionStart {
-		return nil, malformed("HDU %d is not an extension", hdu)
+		return nil, fmt.Errorf("HDU %d is not an extension", hdu)
 	}
 	h, err := fits.ReadHeader(s, maxHeader)
 	if err != nil {
-		return nil, malformed("HDU %d: %w", hdu, err)
+		return nil, fmt.Errorf("HDU %d: %w", hdu, err)
 	}
 	return h, nil
 }

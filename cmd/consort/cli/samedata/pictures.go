@@ -5,8 +5,6 @@ import (
 	"encoding/binary"
 	"image"
 	"image/png"
-	"iter"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -24,56 +22,41 @@ func (s *source) beginsWith(start string) bool {
 	return string(head) == start
 }
 
-// readPNG returns the size and the pixels of a picture.
-func readPNG(s *source) (size image.Point, pixels iter.Seq[[]uint32], _ error) {
+// readPNG returns nil for a picture that is damaged or too large, and for an animation, of which only the first frame
+// could be read.
+func readPNG(s *source) image.RGBA64Image {
 	head, _ := s.Peek(table.SniffBytes)
 	if len(head) < 24 || uint64(binary.BigEndian.Uint32(head[16:]))*uint64(binary.BigEndian.Uint32(head[20:])) > maxPixels {
-		return size, nil, malformed("the image is too large to be compared")
+		return nil
 	}
 	if strings.Contains(string(head), "\x00\x00\x00\x08acTL") {
-		return size, nil, malformed("only the first frame of an animation can be read")
+		return nil
 	}
-	picture, err := png.Decode(s)
-	if err != nil {
-		return size, nil, malformed("%v", err)
-	}
-	size = picture.Bounds().Size()
-	return size, func(yield func([]uint32) bool) {
-		var line []uint32
-		for y := range size.Y {
-			line = line[:0]
-			for x := range size.X {
-				r, g, b, a := picture.At(x, y).RGBA()
-				line = append(line, r, g, b, a)
-			}
-			if !yield(line) {
-				return
-			}
-		}
-	}, nil
+	decoded, _ := png.Decode(s) // nil after an error
+	picture, _ := decoded.(image.RGBA64Image)
+	return picture
 }
 
 func comparePNG(x, y *source) Result {
-	sizeA, a, errA := readPNG(x)
-	sizeB, b, errB := readPNG(y)
-	if errA != nil || errB != nil {
+	a, b := readPNG(x), readPNG(y)
+	if a == nil || b == nil {
 		return bytesDiffer
-	} else if sizeA != sizeB {
+	}
+	size := a.Bounds().Size()
+	if size != b.Bounds().Size() {
 		return different("the images have different sizes")
 	}
-	next, stop := iter.Pull(b)
-	defer stop()
+
 	pixels := 0
-	for p := range a {
-		q, _ := next()
-		for i := 0; i < len(p); i += 4 {
-			if !slices.Equal(p[i:i+4], q[i:i+4]) {
+	for row := range size.Y {
+		for column := range size.X {
+			if a.RGBA64At(column, row) != b.RGBA64At(column, row) {
 				pixels++
 			}
 		}
 	}
 	if pixels > 0 {
-		return different("%d of %d pixels differ", pixels, sizeA.X*sizeA.Y)
+		return different("%d of %d pixels differ", pixels, size.X*size.Y)
 	}
 	return remarks{"metadata or compression"}.result()
 }

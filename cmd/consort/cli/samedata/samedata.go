@@ -105,14 +105,6 @@ func (r remarks) result() Result {
 	return Result{Verdict: SameData, Reason: "the files differ only in " + strings.Join(r, ", ")}
 }
 
-// errMalformed is the error of a file that is not of the format that its beginning suggests. Then only the bytes are
-// compared.
-var errMalformed = errors.New("not well-formed")
-
-func malformed(format string, args ...any) error {
-	return fmt.Errorf("%w: "+format, append([]any{errMalformed}, args...)...)
-}
-
 // Options says what is known about two files, and how exact they must be.
 type Options struct {
 	Tolerance float64 // the largest relative difference of numbers that is accepted
@@ -177,10 +169,8 @@ func (c *comparer) compare(name string, a, b io.Reader) (Result, error) {
 		return Result{Verdict: SameBytes}, nil
 	case errors.As(err, &unreadable):
 		return onlyBytes(string(unreadable)), nil
-	case errors.Is(err, errMalformed):
-		return different("%v", err), nil
-	case err != nil:
-		return different("%v: %v", errMalformed, err), nil
+	case err != nil: // a file is not of the format that its beginning suggests
+		return different("not well-formed: %v", err), nil
 	}
 	return result, nil
 }

@@ -105,7 +105,7 @@ type tokenLimiter struct {
 	bytes    int // of the current token so far
 }
 
-var errTokenTooLarge = malformed("a piece of text is too large to be compared")
+var errTokenTooLarge = errors.New("a piece of text is too large to be compared")
 
 // Read returns small pieces, because the decoder reads ahead and bytes should count the current token only.
 func (m *tokenLimiter) Read(p []byte) (int, error) {
@@ -117,7 +117,7 @@ func (m *tokenLimiter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// next returns the next event. Errors of the document are errMalformed.
+// next returns the next event.
 func (t *eventReader) next() (event, error) {
 	var text strings.Builder
 	for skipped := 0; ; { // open elements that are not compared
@@ -142,7 +142,7 @@ func (t *eventReader) next() (event, error) {
 			}
 		case xml.StartElement:
 			if len(t.open)+skipped >= xmltext.MaxDepth {
-				return event{}, malformed("%v", xmltext.ErrDepth)
+				return event{}, xmltext.ErrDepth
 			}
 			if skipped > 0 || t.isCreationInfo(&token) {
 				skipped++
@@ -178,11 +178,9 @@ func (t *eventReader) readError(err error, text string) (event, error) {
 	case err == io.EOF:
 		return event{isDocumentEnd: true, text: strings.TrimSpace(text)}, nil
 	case errors.As(err, &syntax):
-		return event{}, malformed("line %d: %s", syntax.Line, syntax.Msg)
-	case errors.Is(err, errMalformed):
-		return event{}, err
+		return event{}, fmt.Errorf("line %d: %s", syntax.Line, syntax.Msg)
 	}
-	return event{}, malformed("%v", err)
+	return event{}, err
 }
 
 // trimText removes white space that only makes a document readable. Base64 in a STREAM may contain it anywhere.

@@ -2,6 +2,7 @@ package samedata
 
 import (
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -51,7 +52,7 @@ func (t *eventReader) noteField(e *event) {
 func (t *eventReader) rowsOf(stream string) (*table.Reader, error) {
 	const document = `<VOTABLE><RESOURCE><TABLE>%s<DATA><%s><STREAM encoding="base64">%s</STREAM></%[2]s></DATA></TABLE></RESOURCE></VOTABLE>`
 	if len(t.open) == 0 {
-		return nil, errMalformed
+		return nil, errors.New("the stream is outside of a table")
 	}
 	text := fmt.Sprintf(document, t.fields.String(), t.open[len(t.open)-1], html.EscapeString(stream))
 	return table.NewReader(strings.NewReader(text), table.Options{})

@@ -18,7 +18,7 @@ func TestLargeText(t *testing.T) {
 	if got, err := differ(pieces, pieces); got.Verdict != SameData || err != nil {
 		t.Errorf("many small texts: got %v, %v; want identical data", got, err)
 	}
-	if _, err := differ(large, large); !errors.Is(err, errMalformed) || !strings.Contains(err.Error(), "too large") {
+	if _, err := differ(large, large); !errors.Is(err, errTokenTooLarge) {
 		t.Errorf("%v", err)
 	}
 	endless := io.MultiReader(strings.NewReader("<VOTABLE><!--"), zeros{})
