@@ -15,7 +15,7 @@ import (
 const zipStart = "PK\x03\x04"
 
 func (s *source) isTar() bool {
-	head, _ := s.Peek(263)
+	head := s.head(263)
 	return len(head) == 263 && head[256] == 0 && string(head[257:262]) == "ustar"
 }
 

@@ -69,7 +69,7 @@ type logForm struct {
 }
 
 func (o *Options) logFormOf(s *source, name string, side int) logForm {
-	head, _ := s.Peek(table.SniffBytes)
+	head := s.head(table.SniffBytes)
 	lines := strings.FieldsFunc(usertext.Decode(head), func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(head) == table.SniffBytes && len(lines) > 0 {
 		lines = lines[:len(lines)-1]
@@ -89,7 +89,7 @@ func (o *Options) logFormOf(s *source, name string, side int) logForm {
 		}
 		widths[len(strings.Fields(l.message))] = true
 		allOfLogger = allOfLogger && l.isOfLogger()
-		allHaveNumbers = allHaveNumbers && numbersIn(l.message) != ""
+		allHaveNumbers = allHaveNumbers && hasNumber(l.message)
 		hasRoutine = hasRoutine || routineLevel.MatchString(l.before+l.message) || l.isSyslog()
 	}
 

@@ -13,11 +13,6 @@ import (
 
 var notebookStart = regexp.MustCompile(`^\{\s*"cells":\s*\[\s*\{\s*"(attachments|cell_type)"`)
 
-func (s *source) isNotebook() bool {
-	head, _ := s.Peek(100)
-	return notebookStart.Match(head)
-}
-
 // readNotebook returns the cells without their ids and times, and then the rest. It returns nil if it cannot.
 func readNotebook(s *source) (parts []any) {
 	var doc map[string]any

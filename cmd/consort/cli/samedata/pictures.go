@@ -17,15 +17,10 @@ const (
 	maxPixels = 50_000_000
 )
 
-func (s *source) beginsWith(start string) bool {
-	head, _ := s.Peek(len(start))
-	return string(head) == start
-}
-
 // readPNG returns nil for a picture that is damaged or too large, and for an animation, of which only the first frame
 // could be read.
 func readPNG(s *source) image.RGBA64Image {
-	head, _ := s.Peek(table.SniffBytes)
+	head := s.head(table.SniffBytes)
 	if len(head) < 24 || uint64(binary.BigEndian.Uint32(head[16:]))*uint64(binary.BigEndian.Uint32(head[20:])) > maxPixels {
 		return nil
 	}
@@ -62,8 +57,7 @@ func comparePNG(x, y *source) Result {
 }
 
 func (s *source) isSVG() bool {
-	head, _ := s.Peek(table.SniffBytes)
-	return strings.EqualFold(table.RootElement(string(head)), "svg")
+	return strings.EqualFold(table.RootElement(string(s.head(table.SniffBytes))), "svg")
 }
 
 var svgNames = lazyregexp.New(`( id="|href="#|url\(#)((?:[mph]|\w*image|C\w+_)[0-9a-f]{10})\b|<dc:date>[^<]*`)

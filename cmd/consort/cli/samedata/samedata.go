@@ -218,7 +218,7 @@ func (c *comparer) compareContents(name string, x, y *source) (Result, error) {
 		return different("the files are of different kinds"), nil
 	case x.beginsWith(pngStart):
 		return picture(comparePNG(x, y))
-	case x.isNotebook():
+	case notebookStart.Match(x.head(100)):
 		return c.compareNotebooks(x, y), nil
 	case x.isSVG():
 		return picture(compareSVG(x, y))
@@ -273,10 +273,15 @@ func (c *comparer) unpacked(s *source) (*source, error) {
 	return newSource(c.limited(content)), nil
 }
 
-func (s *source) format() table.Format {
-	head, _ := s.Peek(table.SniffBytes) // readRest returns the error
-	return table.Detect(head)
+// head returns the next bytes without reading them, or fewer at the end. readRest returns the error.
+func (s *source) head(bytes int) []byte {
+	head, _ := s.Peek(bytes)
+	return head
 }
+
+func (s *source) beginsWith(start string) bool { return string(s.head(len(start))) == start }
+
+func (s *source) format() table.Format { return table.Detect(s.head(table.SniffBytes)) }
 
 // readRest reads to the end, so that the hash is that of the whole file. It returns any error of reading the file.
 func (s *source) readRest() error {

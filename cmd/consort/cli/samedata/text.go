@@ -23,10 +23,12 @@ func (c *comparer) compareText(name string, x, y *source) (Result, error) {
 	logs := [2]logForm{c.logFormOf(x, name, 0), c.logFormOf(y, name, 1)}
 
 	var found remarks
-	if markOf(x) != markOf(y) {
+	if usertext.Mark(x.head(3)) != usertext.Mark(y.head(3)) {
 		found.add("the byte-order mark")
 	}
-	rows := rowComparer{a: splitterOf(x), b: splitterOf(y)}
+
+	rowsA, rowsB := table.NewLineSplitter(x.head(table.SniffBytes)), table.NewLineSplitter(y.head(table.SniffBytes))
+	hasOpenQuote := false // a cell has gone on in the next line, so lines are no longer rows
 	a, b := table.NewLines(x), table.NewLines(y)
 	inHead := true // so far, all lines are comments
 	for n := 1; ; n++ {
@@ -54,7 +56,7 @@ func (c *comparer) compareText(name string, x, y *source) (Result, error) {
 			result.worsen(different("the bytes differ: one file ends before line %d", n))
 			return result, nil
 		case p == q:
-		case result.Verdict != Different && rows.haveSameCells(p, q):
+		case result.Verdict != Different && !hasOpenQuote && areSameRow(rowsA.Cells(p), rowsB.Cells(q)):
 			found.add("the quoting or separators of cells")
 		case c.isWritingTime(p, inHead) && c.isWritingTime(q, inHead) && withoutTimes(p) == withoutTimes(q):
 			found.add(fmt.Sprintf("the date in the comment on line %d", n))
@@ -62,7 +64,7 @@ func (c *comparer) compareText(name string, x, y *source) (Result, error) {
 			result.worsen(c.compareLines(p, q, n, logs))
 			found.add("the timestamps of log lines") // any other change is worse
 		}
-		rows.hasOpenQuote = rows.hasOpenQuote || strings.Count(p, `"`)%2 != 0
+		hasOpenQuote = hasOpenQuote || strings.Count(p, `"`)%2 != 0
 	}
 }
 
@@ -80,26 +82,7 @@ func (c *comparer) compareLines(p, q string, n int, logs [2]logForm) Result {
 	return changed(c.compareWords(p, q), "the bytes differ in line %d", n)
 }
 
-// rowComparer compares lines as rows of two tables.
-type rowComparer struct {
-	a, b         table.LineSplitter
-	hasOpenQuote bool // a cell has gone on in the next line, so lines are no longer rows
-}
-
-func splitterOf(s *source) table.LineSplitter {
-	head, _ := s.Peek(table.SniffBytes)
-	return table.NewLineSplitter(head)
-}
-
-func (r *rowComparer) haveSameCells(p, q string) bool {
-	cells := r.a.Cells(p)
-	return !r.hasOpenQuote && len(cells) > 1 && slices.Equal(cells, r.b.Cells(q))
-}
-
-func markOf(s *source) string {
-	head, _ := s.Peek(3)
-	return usertext.Mark(head)
-}
+func areSameRow(a, b []string) bool { return len(a) > 1 && slices.Equal(a, b) }
 
 // isPlain reports whether a line is text whose bytes were all decoded.
 func isPlain(line string) bool {

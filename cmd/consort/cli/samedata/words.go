@@ -92,15 +92,14 @@ func (c *comparer) compareWords(p, q string) (onlyNumbers bool) {
 
 func distance(a, b int) int { return max(a-b, b-a) }
 
-// numbersIn returns the words that are numbers, separated by blanks.
-func numbersIn(text string) string {
-	var found []string
+// hasNumber reports whether a word of a text is one.
+func hasNumber(text string) bool {
 	for text != "" {
 		var word string
 		word, text = cutWord(text)
 		if _, ok := parseNumber(strings.TrimSuffix(word, ".")); ok {
-			found = append(found, word)
+			return true
 		}
 	}
-	return strings.Join(found, " ")
+	return false
 }
