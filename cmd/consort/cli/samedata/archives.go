@@ -38,17 +38,21 @@ func (c *comparer) compareArchives(x, y *source, list func(*source, *spool) ([]m
 	c.depth++
 	defer func() { c.depth-- }()
 
-	return c.withSpools(func(p, q *spool) (Result, error) {
-		a, err := list(x, p)
-		if err != nil {
-			return Result{}, err
-		}
-		b, err := list(y, q)
-		if err != nil {
-			return Result{}, err
-		}
-		return c.compareMembers(a, b)
-	})
+	both, err := c.newSpool()
+	if err != nil {
+		return Result{}, err
+	}
+	defer both.remove()
+
+	a, err := list(x, both)
+	if err != nil {
+		return Result{}, err
+	}
+	b, err := list(y, both)
+	if err != nil {
+		return Result{}, err
+	}
+	return c.compareMembers(a, b)
 }
 
 func (c *comparer) compareMembers(a, b []member) (Result, error) {

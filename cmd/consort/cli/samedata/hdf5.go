@@ -76,15 +76,20 @@ func (c *comparer) compareHDF5(x, y *source) (Result, error) {
 	ctx, cancel := context.WithDeadline(c.ctx, c.started.Add(hdf5TimeLimit))
 	defer cancel()
 
-	return c.withSpools(func(a, b *spool) (Result, error) {
-		if err := storeHDF5(ctx, x, a); err != nil {
+	var files []string
+	for _, s := range []*source{x, y} {
+		file, err := c.newSpool()
+		if err != nil {
 			return Result{}, err
 		}
-		if err := storeHDF5(ctx, y, b); err != nil {
+		defer file.remove()
+
+		if err := storeHDF5(ctx, s, file); err != nil {
 			return Result{}, err
 		}
-		return c.compareDumps(ctx, a.Name(), b.Name())
-	})
+		files = append(files, file.Name())
+	}
+	return c.compareDumps(ctx, files[0], files[1])
 }
 
 // storeHDF5 fails if a dump would not show all data of the file.

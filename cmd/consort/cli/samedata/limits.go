@@ -53,22 +53,6 @@ type spool struct {
 	size int64
 }
 
-// withSpools calls compare with two empty files.
-func (c *comparer) withSpools(compare func(a, b *spool) (Result, error)) (Result, error) {
-	a, err := c.newSpool()
-	if err != nil {
-		return Result{}, err
-	}
-	defer a.remove()
-
-	b, err := c.newSpool()
-	if err != nil {
-		return Result{}, err
-	}
-	defer b.remove()
-	return compare(a, b)
-}
-
 func (c *comparer) newSpool() (*spool, error) {
 	f, err := os.CreateTemp("", "consort-")
 	if err != nil {
