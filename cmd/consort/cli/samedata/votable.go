@@ -20,13 +20,13 @@ const maxTokenBytes = 64 << 20
 
 // event is an XML tag with the text before it.
 type event struct {
-	startTag      string // its name; empty for other events
-	attrs         []xml.Attr
-	text          string
-	directive     string
-	endTag        string
-	isDocumentEnd bool
+	tag
+	attrs []xml.Attr
+	text  string
 }
+
+// tag has one of its fields set, or none at the end of the document.
+type tag struct{ startTag, endTag, directive string }
 
 // compareVOTable compares two documents tag by tag, and returns where the first difference is. It ignores comments,
 // processing instructions, prefixes of namespaces, the order of attributes, white space around text, and when and
@@ -43,25 +43,19 @@ func (c *comparer) compareVOTable(x, y io.Reader, maxBytes int) (Result, error) 
 		if err != nil {
 			return Result{}, err
 		}
-		if !p.equal(&q) {
-			result.worsen(changed(c.compareEvents(a, p, q), "%s: %s", a.position(), p.difference(&q)))
+		if difference := p.difference(&q); difference != "" {
+			result.worsen(changed(c.compareEvents(a, p, q), "%s: %s", a.position(), difference))
 		}
-		if p.startTag != q.startTag || p.endTag != q.endTag || p.directive != q.directive {
+		if p.tag != q.tag {
 			return result, nil
 		}
 		if p.hasUnknownCharacter() {
 			return bytesDiffer, nil
 		}
-		if p.isDocumentEnd {
+		if p.tag == (tag{}) {
 			return result, nil
 		}
 	}
-}
-
-func (e *event) equal(o *event) bool {
-	return e.startTag == o.startTag && e.text == o.text && e.endTag == o.endTag &&
-		e.isDocumentEnd == o.isDocumentEnd && e.directive == o.directive &&
-		slices.Equal(e.attrs, o.attrs)
 }
 
 // hasUnknownCharacter reports whether decoding has replaced bytes, which can have been different ones in each file.
@@ -70,16 +64,19 @@ func (e *event) hasUnknownCharacter() bool {
 		slices.ContainsFunc(e.attrs, func(a xml.Attr) bool { return strings.ContainsRune(a.Value, utf8.RuneError) })
 }
 
+// difference returns "" for equal events.
 func (e *event) difference(o *event) string {
 	switch {
 	case e.directive != o.directive:
 		return "the document type declarations differ"
-	case e.startTag != o.startTag || e.endTag != o.endTag || e.isDocumentEnd != o.isDocumentEnd:
+	case e.tag != o.tag:
 		return "the elements differ"
 	case e.text != o.text:
 		return "the text differs"
+	case !slices.Equal(e.attrs, o.attrs):
+		return "the attributes of " + e.startTag + " differ"
 	}
-	return "the attributes of " + e.startTag + " differ"
+	return ""
 }
 
 // eventReader reads a document as events.
@@ -138,7 +135,7 @@ func (t *eventReader) next() (event, error) {
 		case xml.Directive:
 			// A declaration that only names its DTD changes nothing. One with a part of its own can set attributes.
 			if bytes.ContainsRune(token, '[') {
-				return event{directive: string(token), text: t.trimText(text.String())}, nil
+				return event{tag: tag{directive: string(token)}, text: t.trimText(text.String())}, nil
 			}
 		case xml.StartElement:
 			if len(t.open)+skipped >= xmltext.MaxDepth {
@@ -149,7 +146,7 @@ func (t *eventReader) next() (event, error) {
 				continue
 			}
 			e := event{
-				startTag: token.Name.Local, attrs: meaningfulAttributes(token.Attr), text: t.trimText(text.String()),
+				tag: tag{startTag: token.Name.Local}, attrs: meaningfulAttributes(token.Attr), text: t.trimText(text.String()),
 			}
 			t.open = append(t.open, e.startTag)
 			t.noteField(&e)
@@ -162,7 +159,7 @@ func (t *eventReader) next() (event, error) {
 				skipped--
 				continue
 			}
-			e := event{endTag: token.Name.Local, text: t.trimText(text.String())}
+			e := event{tag: tag{endTag: token.Name.Local}, text: t.trimText(text.String())}
 			t.open = t.open[:len(t.open)-1]
 			if token.Name.Local == "TABLE" {
 				t.row = 0
@@ -176,7 +173,7 @@ func (t *eventReader) readError(err error, text string) (event, error) {
 	var syntax *xml.SyntaxError
 	switch {
 	case err == io.EOF:
-		return event{isDocumentEnd: true, text: strings.TrimSpace(text)}, nil
+		return event{text: strings.TrimSpace(text)}, nil
 	case errors.As(err, &syntax):
 		return event{}, fmt.Errorf("line %d: %s", syntax.Line, syntax.Msg)
 	}

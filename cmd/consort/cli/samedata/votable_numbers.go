@@ -14,10 +14,7 @@ import (
 
 // compareEvents reports whether two events differ only in numbers. The reader has returned p.
 func (c *comparer) compareEvents(reader *eventReader, p, q event) (onlyNumbers bool) {
-	rest := q
-	rest.text = p.text
-	rest.attrs = p.attrs
-	if !p.equal(&rest) {
+	if p.tag != q.tag {
 		return false
 	}
 
