@@ -1,6 +1,7 @@
 package reproduce
 
 import (
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -52,10 +53,8 @@ func addExports(doc table, d *definition.Definition) {
 		return
 	}
 
-	variables := table{}
-	for name, value := range d.Run.Environment {
-		variables[name] = value
-	}
+	variables := map[string]string{}
+	maps.Copy(variables, d.Run.Environment)
 	for _, item := range sbatch.ExportItems(slurmOptions(d.OwnSite().Slurm)["export"]) {
 		name, value, hasValue := strings.Cut(item, "=")
 		if hasValue && definition.CheckVariableName(name) == nil {

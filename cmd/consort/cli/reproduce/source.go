@@ -1,7 +1,6 @@
 package reproduce
 
 import (
-	"bytes"
 	"io"
 	"slices"
 
@@ -49,7 +48,6 @@ func (r *Run) readSmall(sha string) []byte {
 	}
 	defer f.Close()
 
-	var content bytes.Buffer
-	_, _ = content.ReadFrom(io.NewSectionReader(f, 0, ownscript.MaxSource))
-	return content.Bytes()
+	content, _ := io.ReadAll(io.NewSectionReader(f, 0, ownscript.MaxSource))
+	return content
 }
