@@ -43,14 +43,13 @@ type crateExport struct {
 	inputs   []string
 	file     string
 
-	shared   *pflag.FlagSet // of both commands
-	isStrict bool           // ask about doubts, and stop if the check fails
+	shared *pflag.FlagSet // of both commands
 
 	replace, dryRun, yes bool
 }
 
 func (a *App) crateCommand() *cobra.Command {
-	c := &crateExport{App: a, isStrict: true, export: crate.Export{Data: true, OnlyRead: true}}
+	c := &crateExport{App: a, export: crate.Export{Data: true, OnlyRead: true}}
 	cmd := command("crate FILE...", "Export figures with everything needed to reproduce them", crateHelp,
 		`  consort crate figure3.pdf
   consort crate figures/*.pdf --to paper.crate.zip --license CC-BY-4.0
@@ -145,12 +144,14 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	})
 }
 
-// directoryInProject is crate.ProjectDir for an argument that can also name a job or a sweep.
+// directoryInProject returns the working directory, unless the argument is a file, and only that file is in a repository.
 func directoryInProject(dir, argument string) string {
-	if !namesFile(argument) {
-		return dir
+	isInRepository := func(dir string) bool { return project.RepositoryOf(dir) == project.Of(dir) }
+	ofFile := filepath.Dir(realPath(argument))
+	if namesFile(argument) && isInRepository(ofFile) && !isInRepository(dir) {
+		return ofFile
 	}
-	return crate.ProjectDir(dir, realPath(argument))
+	return dir
 }
 
 func (c *crateExport) findTarget(ctx context.Context, text string) (t crate.Target, err error) {

@@ -85,7 +85,7 @@ func (c *crateExport) sayReview(ctx context.Context, review *crate.Review, probl
 		c.sayList("Warning: the crate cannot run as it is", review.Obstacles, c.mostLines())
 	}
 
-	if problem != nil && !c.isStrict && ctx.Err() == nil {
+	if problem != nil && !c.export.OnlyRead && ctx.Err() == nil {
 		c.insist("Warning: the check of the crate has failed: %v", problem)
 		return nil
 	}
@@ -118,9 +118,9 @@ func (a *App) sayLeaks(all []crate.Leak, most int) {
 	a.sayList("Warning: the crate seems to contain secrets", secrets, most)
 }
 
-// confirm fails unless the author agrees to all that is in doubt.
+// confirm makes "consort crate" fail unless the author agrees to all that is in doubt.
 func (c *crateExport) confirm(ctx context.Context, review *crate.Review) error {
-	if !c.isStrict {
+	if !c.export.OnlyRead {
 		return nil
 	}
 

@@ -3,11 +3,9 @@ package crate
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/project"
 	"consort/shared/prov"
 	"consort/shared/rocrate"
 	"consort/shared/study"
@@ -22,15 +20,6 @@ type Target struct {
 	Result string // of that job, also with a path; empty for all
 	Local  string // the absolute path of a file on the user's disk
 	SHA256 string // of that file
-}
-
-// ProjectDir returns the working directory, unless only the file for which a crate is made is in a repository.
-func ProjectDir(dir, file string) string {
-	isInRepository := func(dir string) bool { return project.RepositoryOf(dir) == project.Of(dir) }
-	if isInRepository(filepath.Dir(file)) && !isInRepository(dir) {
-		return filepath.Dir(file)
-	}
-	return dir
 }
 
 // studyIDs returns one identifier for each job or sweep.
