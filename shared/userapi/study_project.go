@@ -1,5 +1,7 @@
 package userapi
 
+import "iter"
+
 // StepProject summarises what the jobs of a Step have used of their project.
 type StepProject struct {
 	Commits   []Git  `json:"commits,omitempty"`
@@ -42,4 +44,17 @@ func (j *JobRecord) FileGroups() []*FileGroup {
 		return nil
 	}
 	return j.Project.Groups
+}
+
+// ProjectFiles yields the files of all FileGroups.
+func (j *JobRecord) ProjectFiles() iter.Seq[*GroupFile] {
+	return func(yield func(*GroupFile) bool) {
+		for _, g := range j.FileGroups() {
+			for i := range g.Files {
+				if !yield(&g.Files[i]) {
+					return
+				}
+			}
+		}
+	}
 }

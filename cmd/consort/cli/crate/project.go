@@ -92,13 +92,11 @@ func (p *sentProject) addJob(j *userapi.JobRecord) {
 		p.directories.addParents(f.Path)
 	}
 
-	for _, g := range j.FileGroups() {
-		for _, read := range g.Files {
-			if f := p.files[read.Path]; f != nil {
-				f.use = max(f.use, rocrate.AccessOf(&read))
-				f.isProduced = read.Job != ""
-				f.isReplaced = read.Replaced
-			}
+	for read := range j.ProjectFiles() {
+		if f := p.files[read.Path]; f != nil {
+			f.use = max(f.use, rocrate.AccessOf(read))
+			f.isProduced = read.Job != ""
+			f.isReplaced = read.Replaced
 		}
 	}
 }

@@ -116,19 +116,17 @@ func listOfRow(j *userapi.JobRecord, in *userapi.RecordInput) (files []userapi.R
 // cellsNamed returns the members of each file or directory of a row that has this name, by its stored path.
 func cellsNamed(j *userapi.JobRecord, name string) map[string]map[string]userapi.SweepFile {
 	cells := map[string]map[string]userapi.SweepFile{}
-	for _, g := range j.FileGroups() {
-		for _, f := range g.Files {
-			for cell := f.Path; f.OfRow && cell != path.Dir(cell); cell = path.Dir(cell) {
-				if path.Base(cell) == name {
-					cells[cell] = withMember(cells[cell], cell, f)
-				}
+	for f := range j.ProjectFiles() {
+		for cell := f.Path; f.OfRow && cell != path.Dir(cell); cell = path.Dir(cell) {
+			if path.Base(cell) == name {
+				cells[cell] = withMember(cells[cell], cell, f)
 			}
 		}
 	}
 	return cells
 }
 
-func withMember(members map[string]userapi.SweepFile, cell string, f userapi.GroupFile) map[string]userapi.SweepFile {
+func withMember(members map[string]userapi.SweepFile, cell string, f *userapi.GroupFile) map[string]userapi.SweepFile {
 	if members == nil {
 		members = map[string]userapi.SweepFile{}
 	}

@@ -98,12 +98,10 @@ func (r *Run) lackingFile(j *userapi.JobRecord) string {
 		}
 	}
 
-	for _, g := range j.FileGroups() {
-		for _, f := range g.Files {
-			isProvided := r.has(f.SHA256) || r.willRun[f.Job]
-			if !isProvided && !f.Replaced && !absent.mayLack(&f) {
-				return r.Crate.NameOf(j.Code, f.Path)
-			}
+	for f := range j.ProjectFiles() {
+		isProvided := r.has(f.SHA256) || r.willRun[f.Job]
+		if !isProvided && !f.Replaced && !absent.mayLack(f) {
+			return r.Crate.NameOf(j.Code, f.Path)
 		}
 	}
 	return ""

@@ -144,32 +144,29 @@ func (r *Run) checkReads(s *submission, j *row) error {
 		r.runWithout(s.step, j, stored)
 	}
 
-	for _, g := range j.FileGroups() {
-		for i := range g.Files {
-			f := &g.Files[i]
-			if f.Replaced {
-				s.step.note("the step runs without an output of an earlier run, which the original job replaced "+
-					"and may have read", r.Crate.NameOf(j.Code, f.Path))
-				j.lacksReplaced = true
-				continue
-			}
-
-			now, _, whyNot := r.newVersion(f)
-			if !r.canSend(now.SHA256) && r.codes[j.Code].absent.mayLack(f) {
-				r.runWithout(s.step, j, f.Path)
-				continue
-			}
-			if !r.canSend(now.SHA256) {
-				return fmt.Errorf("the job's input %s is missing from the crate, and %s", r.Crate.NameOf(j.Code, f.Path), whyNot)
-			}
-			if whyNot != "" {
-				s.step.note("the step uses the author's copy, because "+whyNot, r.Crate.NameOf(j.Code, f.Path))
-			}
-			if f.Untraced && r.Crate.Gaps == nil { // an older client has written the crate
-				r.Crate.Gaps = []string{"the step that wrote " + r.Crate.NameOf(j.Code, f.Path)}
-			}
-			j.hasNewInputs = j.hasNewInputs || now.SHA256 != f.SHA256
+	for f := range j.ProjectFiles() {
+		if f.Replaced {
+			s.step.note("the step runs without an output of an earlier run, which the original job replaced "+
+				"and may have read", r.Crate.NameOf(j.Code, f.Path))
+			j.lacksReplaced = true
+			continue
 		}
+
+		now, _, whyNot := r.newVersion(f)
+		if !r.canSend(now.SHA256) && r.codes[j.Code].absent.mayLack(f) {
+			r.runWithout(s.step, j, f.Path)
+			continue
+		}
+		if !r.canSend(now.SHA256) {
+			return fmt.Errorf("the job's input %s is missing from the crate, and %s", r.Crate.NameOf(j.Code, f.Path), whyNot)
+		}
+		if whyNot != "" {
+			s.step.note("the step uses the author's copy, because "+whyNot, r.Crate.NameOf(j.Code, f.Path))
+		}
+		if f.Untraced && r.Crate.Gaps == nil { // an older client has written the crate
+			r.Crate.Gaps = []string{"the step that wrote " + r.Crate.NameOf(j.Code, f.Path)}
+		}
+		j.hasNewInputs = j.hasNewInputs || now.SHA256 != f.SHA256
 	}
 	return nil
 }
@@ -265,12 +262,10 @@ func (r *Run) noteOtherReads(step *Step, g *group, j *userapi.JobRecord) (name s
 	if first.Project == nil || len(r.isOutdated) == 0 {
 		return ""
 	}
-	for _, read := range j.FileGroups() {
-		for _, f := range read.Files {
-			if g.links.files[f.Path].Job == "" && r.isOutdated[f.SHA256] && !f.Maybe {
-				name = r.Crate.NameOf(first.Code, f.Path)
-				step.note("the step has read the author's copy of a result that has changed in this reproduction", name)
-			}
+	for f := range j.ProjectFiles() {
+		if g.links.files[f.Path].Job == "" && r.isOutdated[f.SHA256] && !f.Maybe {
+			name = r.Crate.NameOf(first.Code, f.Path)
+			step.note("the step has read the author's copy of a result that has changed in this reproduction", name)
 		}
 	}
 	return name

@@ -90,13 +90,11 @@ const inputNotMade = "the step uses the author's copy, because the earlier step 
 
 // authorsCopy names an intermediate file that a job, or one before it, has got from the crate and not from a new job.
 func (r *Run) authorsCopy(step *Step, j *row) (name string) {
-	for _, g := range j.FileGroups() {
-		for _, f := range g.Files {
-			if _, _, whyNot := r.newVersion(&f); whyNot != "" && !f.Replaced {
-				return r.Crate.NameOf(j.Code, f.Path)
-			}
-			name = cmp.Or(name, r.copies[f.Job])
+	for f := range j.ProjectFiles() {
+		if _, _, whyNot := r.newVersion(f); whyNot != "" && !f.Replaced {
+			return r.Crate.NameOf(j.Code, f.Path)
 		}
+		name = cmp.Or(name, r.copies[f.Job])
 	}
 	for _, in := range j.Inputs {
 		for _, from := range in.From {
@@ -113,11 +111,9 @@ func (r *Run) authorsCopy(step *Step, j *row) (name string) {
 // may be only a copy.
 func (r *Run) givenContents(old, j *userapi.JobRecord) map[string]string {
 	names := map[string]string{}
-	for _, g := range j.FileGroups() {
-		for _, f := range g.Files {
-			if f.Job == "" && !f.Maybe && f.Size > 0 {
-				names[f.SHA256] = r.Crate.NameOf(old.Code, f.Path)
-			}
+	for f := range j.ProjectFiles() {
+		if f.Job == "" && !f.Maybe && f.Size > 0 {
+			names[f.SHA256] = r.Crate.NameOf(old.Code, f.Path)
 		}
 	}
 	return names
