@@ -105,14 +105,6 @@ func (r remarks) result() Result {
 	return Result{Verdict: SameData, Reason: "the files differ only in " + strings.Join(r, ", ")}
 }
 
-// errMalformed is the error of a file that is not of the format that its beginning suggests. Then only the bytes are
-// compared.
-var errMalformed = errors.New("not well-formed")
-
-func malformed(format string, args ...any) error {
-	return fmt.Errorf("%w: "+format, append([]any{errMalformed}, args...)...)
-}
-
 // Options says what is known about two files, and how exact they must be.
 type Options struct {
 	Tolerance float64 // the largest relative difference of numbers that is accepted
@@ -177,10 +169,8 @@ func (c *comparer) compare(name string, a, b io.Reader) (Result, error) {
 		return Result{Verdict: SameBytes}, nil
 	case errors.As(err, &unreadable):
 		return onlyBytes(string(unreadable)), nil
-	case errors.Is(err, errMalformed):
-		return different("%v", err), nil
-	case err != nil:
-		return different("%v: %v", errMalformed, err), nil
+	case err != nil: // a file is not of the format that its beginning suggests
+		return different("not well-formed: %v", err), nil
 	}
 	return result, nil
 }
@@ -228,7 +218,7 @@ func (c *comparer) compareContents(name string, x, y *source) (Result, error) {
 		return different("the files are of different kinds"), nil
 	case x.beginsWith(pngStart):
 		return picture(comparePNG(x, y))
-	case x.isNotebook():
+	case notebookStart.Match(x.head(100)):
 		return c.compareNotebooks(x, y), nil
 	case x.isSVG():
 		return picture(compareSVG(x, y))
@@ -283,10 +273,15 @@ func (c *comparer) unpacked(s *source) (*source, error) {
 	return newSource(c.limited(content)), nil
 }
 
-func (s *source) format() table.Format {
-	head, _ := s.Peek(table.SniffBytes) // readRest returns the error
-	return table.Detect(head)
+// head returns the next bytes without reading them, or fewer at the end. readRest returns the error.
+func (s *source) head(bytes int) []byte {
+	head, _ := s.Peek(bytes)
+	return head
 }
+
+func (s *source) beginsWith(start string) bool { return string(s.head(len(start))) == start }
+
+func (s *source) format() table.Format { return table.Detect(s.head(table.SniffBytes)) }
 
 // readRest reads to the end, so that the hash is that of the whole file. It returns any error of reading the file.
 func (s *source) readRest() error {

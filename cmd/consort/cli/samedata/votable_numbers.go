@@ -2,6 +2,7 @@ package samedata
 
 import (
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -13,10 +14,7 @@ import (
 
 // compareEvents reports whether two events differ only in numbers. The reader has returned p.
 func (c *comparer) compareEvents(reader *eventReader, p, q event) (onlyNumbers bool) {
-	rest := q
-	rest.text = p.text
-	rest.attrs = p.attrs
-	if !p.equal(&rest) {
+	if p.tag != q.tag {
 		return false
 	}
 
@@ -51,7 +49,7 @@ func (t *eventReader) noteField(e *event) {
 func (t *eventReader) rowsOf(stream string) (*table.Reader, error) {
 	const document = `<VOTABLE><RESOURCE><TABLE>%s<DATA><%s><STREAM encoding="base64">%s</STREAM></%[2]s></DATA></TABLE></RESOURCE></VOTABLE>`
 	if len(t.open) == 0 {
-		return nil, errMalformed
+		return nil, errors.New("the stream is outside of a table")
 	}
 	text := fmt.Sprintf(document, t.fields.String(), t.open[len(t.open)-1], html.EscapeString(stream))
 	return table.NewReader(strings.NewReader(text), table.Options{})
