@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -55,19 +54,9 @@ func (a *App) userAlertsCommand() *cobra.Command {
 one message when a problem has lasted for a minute, one if it becomes urgent, and one when it is resolved.
 
 This command is for operators, auditors and site administrators.`,
-		"  consort user set-alerts mail\n  consort user set-alerts none", argumentCount(1, 1),
-		func(cmd *cobra.Command, args []string) error {
-			if !slices.Contains(notifyValues, args[0]) {
-				return usageError(cmd, "%s: expected mail, webhook or none", args[0])
-			}
-			return a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-				if err := c.SetAlerts(ctx, args[0]); err != nil {
-					return err
-				}
-				a.notify("Your setting for alerts is now: %s.", args[0])
-				return nil
-			})(cmd, args)
-		})
+		"  consort user set-alerts mail\n  consort user set-alerts none",
+		cobra.MatchAll(argumentCount(1, 1), endsWithNotifyValue),
+		a.changeNamed((*userapi.Client).SetAlerts, "Your setting for alerts is now: %s."))
 	cmd.ValidArgs = notifyValues
 	return cmd
 }

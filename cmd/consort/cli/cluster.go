@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,27 +23,6 @@ docs/operators/cluster.md.`,
 		a.clusterTransferCommand(), a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand(),
 		a.clusterCheckBackupCommand())
 	return cmd
-}
-
-// operate returns the function of a command that makes one call as an operator. The answer is printed as JSON, or by show.
-func operate[A any](
-	a *App, call func(c *userapi.Client, ctx context.Context, argument string) (A, error), show func(A) error,
-) runFunc {
-	return func(cmd *cobra.Command, args []string) error {
-		c, err := a.client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		answer, err := call(c, cmd.Context(), strings.Join(args, ""))
-		if err != nil {
-			return adviseOperator(err)
-		}
-		if a.output == jsonFormat {
-			return a.printJSON(answer)
-		}
-		return show(answer)
-	}
 }
 
 func (a *App) clusterStatusCommand() *cobra.Command {

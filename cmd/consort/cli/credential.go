@@ -145,13 +145,7 @@ func (a *App) credentialRemoveCommand() *cobra.Command {
 		`Remove a credential. No site gets it from now on. The password or token itself stays valid until you revoke it at
 the archive.`,
 		"  consort credential rm eso",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.DeleteCredential(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("Credential %s is removed.", args[0])
-			return nil
-		}))
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).DeleteCredential, "Credential %s is removed."))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

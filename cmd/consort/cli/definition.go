@@ -38,13 +38,8 @@ func (a *App) definitionListCommand() *cobra.Command {
 		`List the published job definitions, each with its newest version. If the server could not publish a definition,
 operators see the reason on standard error.`,
 		"  consort definition ls\n  consort definition ls -o json",
-		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			list, err := c.Definitions(cmd.Context())
+		argumentCount(0, 0), a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
+			list, err := c.Definitions(ctx)
 			if err != nil {
 				return err
 			}
@@ -67,7 +62,7 @@ operators see the reason on standard error.`,
 				}
 			}
 			return nil
-		})
+		}))
 	cmd.Aliases = []string{"list"}
 	return cmd
 }
@@ -81,13 +76,8 @@ With --files, write all its files into a directory.`,
 		`  consort definition show periodogram
   consort definition show periodogram@1.3.1 --source > definition.toml
   consort definition show periodogram --files periodogram`,
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			d, err := c.Definition(cmd.Context(), withoutDirectory(args[0]))
+		argumentCount(1, 1), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			d, err := c.Definition(ctx, withoutDirectory(args[0]))
 			if userapi.IsNotFound(err) {
 				return &advice{err, "List the available codes with: consort definition ls"}
 			}
@@ -99,7 +89,7 @@ With --files, write all its files into a directory.`,
 				if present, _ := os.ReadDir(files); len(present) > 0 { // a code could add .profile to a home folder
 					return fmt.Errorf("the directory %s is not empty, so nothing was written; choose a new directory", files)
 				}
-				bundle, err := c.Bundle(cmd.Context(), d)
+				bundle, err := c.Bundle(ctx, d)
 				if err != nil {
 					return err
 				}
@@ -110,7 +100,7 @@ With --files, write all its files into a directory.`,
 				return a.printJSON(d)
 			}
 			return a.printDefinition(d)
-		})
+		}))
 	cmd.Flags().BoolVar(&source, "source", false, "print definition.toml instead")
 	cmd.Flags().StringVar(&files, "files", "", "write the code's files into this `directory` instead")
 	cmd.MarkFlagsMutuallyExclusive("source", "files")

@@ -108,13 +108,7 @@ func (a *App) freeAliasCommand() *cobra.Command {
 		`Remove an alias from a code. URLs with the alias stop working, and the authors of that code cannot use the alias again.
 Only operators can do this.`,
 		"  consort definition free-alias ctbin",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.FreeAlias(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("The name %s is free.", args[0])
-			return nil
-		}))
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).FreeAlias, "The name %s is free."))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

@@ -155,21 +155,16 @@ func (a *App) jobGetCommand() *cobra.Command {
 defaults, inputs, attempts, results, and notes on anything that the site left out, renamed, truncated or killed.`,
 		`  consort job get j01ke5nz
   consort job get j01ke5nz -o json`,
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			job, err := a.findJob(cmd.Context(), c, args[0])
+		argumentCount(1, 1), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			job, err := a.findJob(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
 			if a.output == jsonFormat {
 				return a.printJSON(job)
 			}
-			return a.printJob(job, currentUse(cmd.Context(), c, job))
-		})
+			return a.printJob(job, currentUse(ctx, c, job))
+		}))
 }
 
 func (a *App) printJob(j *userapi.Job, now *userapi.RunningUse) error {
@@ -398,24 +393,20 @@ type jobAction func(context.Context, *userapi.Client, *userapi.Job) error
 
 // eachJobCommand makes a command that does the same with each job that is named. done completes its message "ID …".
 func (a *App) eachJobCommand(use, short, long, example, done string, do jobAction) *cobra.Command {
-	return command(use, short, long, example, argumentCount(1, -1), func(cmd *cobra.Command, args []string) error {
-		c, err := a.client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		for _, text := range args {
-			job, err := a.findJob(cmd.Context(), c, text)
-			if err != nil {
-				return err
+	return command(use, short, long, example, argumentCount(1, -1),
+		a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			for _, text := range args {
+				job, err := a.findJob(ctx, c, text)
+				if err != nil {
+					return err
+				}
+				if err := do(ctx, c, job); err != nil {
+					return fmt.Errorf("job %s: %w", job.ID, err)
+				}
+				a.notify("%s %s.", job.ID, done)
 			}
-			if err := do(cmd.Context(), c, job); err != nil {
-				return fmt.Errorf("job %s: %w", job.ID, err)
-			}
-			a.notify("%s %s.", job.ID, done)
-		}
-		return nil
-	})
+			return nil
+		}))
 }
 
 func (a *App) jobRunCommand() *cobra.Command {
@@ -430,32 +421,24 @@ func (a *App) jobAbortCommand() *cobra.Command {
 	cmd := command("abort ID...", "Stop jobs before they are complete",
 		"Abort jobs. Each job becomes ABORTED at once, and its site stops the code. Jobs that have already ended "+
 			"do not change.",
-		"  consort job abort j01ke5nz\n  consort job abort --label night-42", f.idsOrFilters,
-		func(cmd *cobra.Command, args []string) error { return a.abortJobs(cmd, &f, args) })
+		"  consort job abort j01ke5nz\n  consort job abort --label night-42", f.idsOrFilters, nil)
+	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+		hasEnded := func(j userapi.Summary) bool { return uws.Phase(j.Phase).Final() }
+		jobs, err := a.selectJobs(cmd, c, &f, args, jobSelection{verb: "abort", confirm: true, skip: hasEnded})
+		if err != nil {
+			return err
+		}
+		for _, job := range jobs {
+			if err := c.Abort(ctx, job.Ref()); err != nil {
+				return fmt.Errorf("job %s: %w", job.ID, err)
+			}
+			a.notify("Job %s has ended.", job.ID)
+		}
+		return nil
+	})
 	cmd.Aliases = []string{"cancel"}
 	a.acceptConfirmedFilters(cmd, &f)
 	return cmd
-}
-
-func (a *App) abortJobs(cmd *cobra.Command, f *jobFilter, args []string) error {
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-
-	hasEnded := func(j userapi.Summary) bool { return uws.Phase(j.Phase).Final() }
-	jobs, err := a.selectJobs(cmd, c, f, args, jobSelection{verb: "abort", confirm: true, skip: hasEnded})
-	if err != nil {
-		return err
-	}
-	for _, job := range jobs {
-		if err := c.Abort(cmd.Context(), job.Ref()); err != nil {
-			return fmt.Errorf("job %s: %w", job.ID, err)
-		}
-		a.notify("Job %s has ended.", job.ID)
-	}
-	return nil
 }
 
 func (a *App) jobDeleteCommand() *cobra.Command {
@@ -464,37 +447,29 @@ func (a *App) jobDeleteCommand() *cobra.Command {
 		`Delete jobs with their inputs, results and logs. Running jobs are stopped. This cannot be undone.
 
 A job's provenance is deleted too, except for the part that the results of other jobs depend on.`,
-		"  consort job rm j01ke5nz\n  consort job rm --phase ERROR --before 30d", f.idsOrFilters,
-		func(cmd *cobra.Command, args []string) error { return a.deleteJobs(cmd, &f, args) })
+		"  consort job rm j01ke5nz\n  consort job rm --phase ERROR --before 30d", f.idsOrFilters, nil)
+	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+		jobs, err := a.selectJobs(cmd, c, &f, args, jobSelection{verb: "delete", confirm: true})
+		if err != nil {
+			a.notify("No job was deleted.")
+			return err
+		}
+		var found []string
+		for _, job := range jobs {
+			found = append(found, job.ID)
+		}
+		slices.Sort(found)
+		for part := range slices.Chunk(slices.Compact(found), userapi.MaxDeletedJobs) {
+			if err := c.DeleteJobs(ctx, part); err != nil {
+				return err
+			}
+			for _, id := range part {
+				a.notify("Job %s is deleted.", id)
+			}
+		}
+		return nil
+	})
 	cmd.Aliases = []string{"delete"}
 	a.acceptConfirmedFilters(cmd, &f)
 	return cmd
-}
-
-func (a *App) deleteJobs(cmd *cobra.Command, f *jobFilter, args []string) error {
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-
-	jobs, err := a.selectJobs(cmd, c, f, args, jobSelection{verb: "delete", confirm: true})
-	if err != nil {
-		a.notify("No job was deleted.")
-		return err
-	}
-	var found []string
-	for _, job := range jobs {
-		found = append(found, job.ID)
-	}
-	slices.Sort(found)
-	for part := range slices.Chunk(slices.Compact(found), userapi.MaxDeletedJobs) {
-		if err := c.DeleteJobs(cmd.Context(), part); err != nil {
-			return err
-		}
-		for _, id := range part {
-			a.notify("Job %s is deleted.", id)
-		}
-	}
-	return nil
 }

@@ -25,18 +25,13 @@ characters are printed as text.`,
   consort job logs -f --stderr j01ke5nz
   consort job logs --attempt 1 j01ke5nz
   consort job logs j01ke5nz > out.txt`,
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) (err error) {
-			c, err := a.client()
+		argumentCount(1, 1), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			job, err := a.findJob(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
-			defer c.Close()
-			job, err := a.findJob(cmd.Context(), c, args[0])
-			if err != nil {
-				return err
-			}
-			return a.printLog(cmd.Context(), c, job.ID, f)
-		})
+			return a.printLog(ctx, c, job.ID, f)
+		}))
 	f.add(cmd)
 	return cmd
 }

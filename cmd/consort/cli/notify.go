@@ -13,31 +13,31 @@ import (
 // notifyValues are the values of job notify.
 var notifyValues = []string{"mail", "webhook", userapi.NotifyNone}
 
+func endsWithNotifyValue(cmd *cobra.Command, args []string) error {
+	if value := args[len(args)-1]; !slices.Contains(notifyValues, value) {
+		return usageError(cmd, "%s: expected mail, webhook or none", value)
+	}
+	return nil
+}
+
 func (a *App) jobNotifyCommand() *cobra.Command {
 	return command("notify ID mail|webhook|none", "Choose how you are notified when a job is done",
 		`Get one email or one webhook call when a job has ended, or when it is HELD and needs you. You can change this until the
 job ends. You are not notified about jobs that you abort yourself.`,
 		`  consort job notify j01ke5nz mail
   consort job notify j01ke5nz none`,
-		argumentCount(2, 2), func(cmd *cobra.Command, args []string) error {
-			if !slices.Contains(notifyValues, args[1]) {
-				return usageError(cmd, "%s: expected mail, webhook or none", args[1])
-			}
-			c, err := a.client()
+		cobra.MatchAll(argumentCount(2, 2), endsWithNotifyValue),
+		a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			id, err := c.FindID(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			defer c.Close()
-			id, err := c.FindID(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			if err := c.SetNotify(cmd.Context(), id, args[1]); err != nil {
+			if err := c.SetNotify(ctx, id, args[1]); err != nil {
 				return err
 			}
 			a.notify("%s: notification when the job is done: %s.", id, args[1])
 			return nil
-		})
+		}))
 }
 
 func (a *App) userWebhookCommand() *cobra.Command {

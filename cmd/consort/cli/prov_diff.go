@@ -27,14 +27,9 @@ Exit status: 0 no differences, 1 differences. With --data, outputs with identica
 		`  consort prov diff j01ke5nzv0 j01ke5nzv1
   consort prov diff j01ke5nzv0 j01ke5nzv1 --data
   consort prov diff j01ke5nzv0 j01ke5nzv1 --all -o json`,
-		argumentCount(2, 2), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			return a.compareRecords(cmd.Context(), c, args[0], args[1], all, data)
-		})
+		argumentCount(2, 2), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			return a.compareRecords(ctx, c, args[0], args[1], all, data)
+		}))
 	cmd.Flags().BoolVar(&all, "all", false, "also print what is the same")
 	cmd.Flags().BoolVar(&data, "data", false, "download outputs whose bytes differ, and compare their data")
 	cmd.ValidArgsFunction = a.completeJobs()
@@ -249,25 +244,20 @@ signatures of the sites that ran the job, and compares what they signed with the
 Exit status: 0 all checks passed, 1 a check failed.`,
 		`  consort prov verify j01ke5nz
   consort prov verify j01ke5nz -o json`,
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		argumentCount(1, 1), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
 			if namesSweep(args[0]) {
-				return a.verifySweep(cmd.Context(), c, args[0])
+				return a.verifySweep(ctx, c, args[0])
 			}
-			job, _, err := a.findMaker(cmd.Context(), c, args[0])
+			job, _, err := a.findMaker(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
-			report, err := c.Verify(cmd.Context(), job.ID)
+			report, err := c.Verify(ctx, job.ID)
 			if err != nil {
 				return err
 			}
 			return a.printReport(report)
-		})
+		}))
 	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }

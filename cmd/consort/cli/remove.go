@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,23 +14,19 @@ func (a *App) removalCommand(kind, example string) *cobra.Command {
 	var yes bool
 	effect := userapi.Removal{Kind: kind}.Effect()
 	cmd := command("remove NAME", "Remove a "+kind+" permanently", bySentence(effect+" Only operators can do this."),
-		"  consort "+kind+" remove "+example, argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		"  consort "+kind+" remove "+example, argumentCount(1, 1),
+		a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			if !yes {
 				if err := a.confirm(bySentence(effect) + "\nRemove " + args[0] + "? [y/N] "); err != nil {
 					return err
 				}
 			}
-			if err := c.Remove(cmd.Context(), userapi.Removal{Kind: kind, Name: args[0]}); err != nil {
-				return adviseOperator(err)
+			if err := c.Remove(ctx, userapi.Removal{Kind: kind, Name: args[0]}); err != nil {
+				return err
 			}
 			a.notify("%s is removed.", safeLine(args[0]))
 			return nil
-		})
+		}))
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd

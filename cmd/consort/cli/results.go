@@ -46,13 +46,8 @@ func (a *App) resultsListCommand() *cobra.Command {
 	cmd := command("ls ID", "List the results of a job",
 		`List the results of a job; the main one comes first.`,
 		"  consort job results ls j01ke5nz",
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			job, err := a.findJob(cmd.Context(), c, args[0])
+		argumentCount(1, 1), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			job, err := a.findJob(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
@@ -66,7 +61,7 @@ func (a *App) resultsListCommand() *cobra.Command {
 				return nil
 			}
 			return a.printTable(resultHeading, resultRows(job.Results))
-		})
+		}))
 	cmd.Aliases = []string{"list"}
 	return cmd
 }
@@ -102,7 +97,10 @@ With filters, each job's results go into a subdirectory named after the job's id
 				return nil
 			}
 			return f.idsOrFilters(cmd, args)
-		}, func(cmd *cobra.Command, args []string) error { return a.getResults(cmd, &f, args) })
+		}, nil)
+	cmd.RunE = a.connected(func(_ context.Context, c *userapi.Client, args []string) error {
+		return a.getResults(cmd, c, &f, args)
+	})
 	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
 	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
 		"content")
@@ -111,12 +109,7 @@ With filters, each job's results go into a subdirectory named after the job's id
 	return cmd
 }
 
-func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error {
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func (a *App) getResults(cmd *cobra.Command, c *userapi.Client, f *getFlags, names []string) error {
 	var ids []string
 	if !f.isSet() {
 		ids, names = names[:1], names[1:]

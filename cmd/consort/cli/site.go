@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 
@@ -26,13 +27,8 @@ func (a *App) siteListCommand() *cobra.Command {
 planned downtimes, and the reason if a site accepts no jobs, is drained, or has a policy rule that gets no jobs.
 Operators also see there whether jobs can reach a site's key or policy.`,
 		"  consort site ls\n  consort site ls -o json",
-		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			list, err := c.Sites(cmd.Context())
+		argumentCount(0, 0), a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
+			list, err := c.Sites(ctx)
 			if err != nil {
 				return err
 			}
@@ -56,7 +52,7 @@ Operators also see there whether jobs can reach a site's key or policy.`,
 				return err
 			}
 			return a.printSiteProblems(list.Sites)
-		})
+		}))
 	cmd.Aliases = []string{"list"}
 	return cmd
 }
@@ -110,29 +106,25 @@ If you have logged in with --ca, the lines also install that certificate authori
 The token is shown only once and expires soon. If it is lost, invite the site again. Operators and the site's
 administrators can use this command.`,
 		`  consort site add meudon --title "Observatoire de Paris, Meudon"`,
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			authority, err := a.siteAuthority(c.Server())
-			if err != nil {
-				return err
-			}
-			if isPersonal {
-				return a.addOwnSite(cmd, c, args[0], title, authority)
-			}
-			invitation, err := c.AddSite(cmd.Context(), userapi.AddSite{Name: args[0], Title: title})
-			if err != nil {
-				return adviseOperator(err)
-			}
-			invitation.Command = linesWithAuthority(invitation.Command, authority, false)
-			if a.output == jsonFormat {
-				return a.printJSON(invitation)
-			}
-			return a.printInvitation(invitation)
-		})
+		argumentCount(1, 1), nil)
+	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+		authority, err := a.siteAuthority(c.Server())
+		if err != nil {
+			return err
+		}
+		if isPersonal {
+			return a.addOwnSite(cmd, c, args[0], title, authority)
+		}
+		invitation, err := c.AddSite(ctx, userapi.AddSite{Name: args[0], Title: title})
+		if err != nil {
+			return adviseOperator(err)
+		}
+		invitation.Command = linesWithAuthority(invitation.Command, authority, false)
+		if a.output == jsonFormat {
+			return a.printJSON(invitation)
+		}
+		return a.printInvitation(invitation)
+	})
 	cmd.Flags().BoolVar(&isPersonal, "personal", false, `print lines that set up a personal site, as "consort `+
 		`site connect" does over SSH; any user can do this`)
 	a.addAuthorityFlag(cmd, siteAuthorityUsage)
@@ -158,18 +150,7 @@ func (a *App) siteRevokeCommand() *cobra.Command {
 deliver results. To accept the site again, invite it again. Operators and the site's administrators can use this
 command.`,
 		"  consort site revoke meudon",
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			if err := c.RevokeSite(cmd.Context(), args[0]); err != nil {
-				return adviseOperator(err)
-			}
-			a.notify("The site %s is revoked.", args[0])
-			return nil
-		})
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).RevokeSite, "The site %s is revoked."))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

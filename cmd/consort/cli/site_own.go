@@ -47,19 +47,17 @@ type ownSite struct {
 func (a *App) ownSiteCommand(o *ownSite, cmd *cobra.Command, run func(context.Context, []string) error) *cobra.Command {
 	o.App, o.cmd, cmd.ValidArgsFunction = a, cmd, cobra.NoFileCompletions
 	cmd.Flags().StringArrayVar(&o.sshOptions, "ssh", nil, "extra ssh `option`, such as --ssh=-p2222; repeatable")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if o.c, err = a.client(); err != nil {
+	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+		o.c = c
+		if err := o.readServer(ctx); err != nil {
 			return err
 		}
-		defer o.c.Close()
-		if err := o.readServer(cmd.Context()); err != nil {
-			return err
-		}
-		if err = run(cmd.Context(), args); o.shell != nil {
+		err := run(ctx, args)
+		if o.shell != nil {
 			o.shell.Close()
 		}
 		return err
-	}
+	})
 	return cmd
 }
 

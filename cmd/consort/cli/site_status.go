@@ -107,13 +107,8 @@ func (a *App) siteTestCommand() *cobra.Command {
 		`Run the tests of all codes at a site again, for example after a repair. "consort site status" shows the outcomes.
 Operators and the administrators of the site can do this.`,
 		"  consort site test meudon",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.RunTests(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("The site %s runs its tests again. See: consort site status %[1]s", args[0])
-			return nil
-		}))
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).RunTests,
+			"The site %s runs its tests again. See: consort site status %[1]s"))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

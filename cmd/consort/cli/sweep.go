@@ -28,9 +28,7 @@ NAME is one of your sweeps. For a sweep that somebody shares with you, write OWN
 }
 
 // sweepAction makes a command whose first argument is the name of a sweep. most is the greatest number of arguments.
-func (a *App) sweepAction(
-	use, short, long, example string, most int, run func(ctx context.Context, c *userapi.Client, args []string) error,
-) *cobra.Command {
+func (a *App) sweepAction(use, short, long, example string, most int, run clientFunc) *cobra.Command {
 	cmd := command(use, short, long, example, argumentCount(1, most), a.withClient(run))
 	cmd.ValidArgsFunction = a.completeFromServer(func(ctx context.Context, c *userapi.Client) ([]cobra.Completion, error) {
 		list, err := c.Sweeps(ctx, "", maxPage)

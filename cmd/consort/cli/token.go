@@ -141,13 +141,8 @@ func (a *App) tokenRevokeCommand() *cobra.Command {
 	cmd := command("revoke ID", "Revoke a token",
 		`Refuse a token from now on. Browsers that logged in with it are logged out. This cannot be undone.`,
 		"  consort token revoke x3kq7mnb2a",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.RevokeToken(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("Token %s is revoked, with all tokens that were created with it.", args[0])
-			return nil
-		}))
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).RevokeToken,
+			"Token %s is revoked, with all tokens that were created with it."))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

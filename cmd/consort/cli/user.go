@@ -29,19 +29,6 @@ Only operators can list and change users. Users are never deleted, because their
 	return cmd
 }
 
-// withClient returns a function for a command that calls the server. If the right is missing, the error advises to
-// ask an operator, or to use another token.
-func (a *App) withClient(run func(ctx context.Context, c *userapi.Client, args []string) error) runFunc {
-	return func(cmd *cobra.Command, args []string) error {
-		c, err := a.client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return adviseOperator(run(cmd.Context(), c, args))
-	}
-}
-
 func (a *App) userListCommand() *cobra.Command {
 	cmd := command("ls", "List the users", `List the users with their roles, groups and limits.`,
 		"  consort user ls\n  consort user ls -o json",
@@ -73,16 +60,7 @@ func (a *App) userShowCommand() *cobra.Command {
 	cmd := command("show [NAME]", "Show your account and its usage",
 		`Show your roles and groups, and how much of your limits your jobs use. Operators can show other users.`,
 		"  consort user show\n  consort user show ada -o json",
-		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			account, err := c.Account(ctx, strings.Join(args, ""))
-			if err != nil {
-				return err
-			}
-			if a.output == jsonFormat {
-				return a.printJSON(account)
-			}
-			return a.printAccount(account)
-		}))
+		argumentCount(0, 1), operate(a, (*userapi.Client).Account, a.printAccount))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
@@ -254,13 +232,7 @@ func (a *App) userDisconnectCommand() *cobra.Command {
 		`Unlink a user from their identities at OpenID Connect providers. A verified email address or an invitation connects
 the user again. Only operators can do this.`,
 		"  consort user disconnect ada",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.DisconnectUser(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("User %s is disconnected.", args[0])
-			return nil
-		}))
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).DisconnectUser, "User %s is disconnected."))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
