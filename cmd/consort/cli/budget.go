@@ -18,6 +18,7 @@ func (a *App) budgetCommand() *cobra.Command {
 80 % is used, the group's users are warned. When the budget is used up, their new jobs wait; running jobs continue.`,
 		a.budgetListCommand(), a.budgetSetCommand(), a.budgetRemoveCommand())
 	cmd.Aliases = []string{"budgets"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
@@ -97,5 +98,4 @@ func addBudgetFlags(cmd *cobra.Command, b *userapi.SetBudget) {
 	cmd.Flags().StringVar(&b.Site, "site", "", "only for this `site` (default: all sites together)")
 	must(cmd.MarkFlagRequired("after"))
 	must(cmd.MarkFlagRequired("before"))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 }

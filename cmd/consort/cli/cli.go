@@ -284,6 +284,15 @@ func (a *App) completeFromServer(list completionList) cobra.CompletionFunc {
 	}
 }
 
+// completeArguments sets the completion of each command of a group that takes arguments.
+func completeArguments(group *cobra.Command, complete cobra.CompletionFunc) {
+	for _, cmd := range group.Commands() {
+		if cmd.Use != cmd.Name() { // the arguments follow the name
+			cmd.ValidArgsFunction = complete
+		}
+	}
+}
+
 // fixedWords completes a flag that has a fixed set of values.
 func fixedWords(words ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)

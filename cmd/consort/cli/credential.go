@@ -25,6 +25,7 @@ with one of its prefixes. The code does not receive it, but the administrators o
 		a.credentialListCommand(), a.credentialAddCommand(), a.credentialRenewCommand(), a.credentialSetCommand(),
 		a.credentialRemoveCommand())
 	cmd.Aliases = []string{"credentials"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
@@ -100,7 +101,6 @@ A job that needs a credential runs only at the sites named with --site. Their ad
 	cmd.Flags().BoolVar(&r.RequesterPays, "requester-pays", false, "agree to pay for the downloads, if the S3 "+
 		`bucket is a "requester pays" bucket`)
 	secret.addTo(cmd)
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
@@ -119,7 +119,6 @@ credential are queued again.`,
 		return a.printSavedCredential(c.ChangeCredential(ctx, args[0], userapi.ChangeCredential{CredentialSecret: next}))
 	})
 	secret.addTo(cmd)
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
@@ -136,18 +135,15 @@ func (a *App) credentialSetCommand() *cobra.Command {
 		return a.printSavedCredential(c.ChangeCredential(ctx, args[0], r))
 	})
 	cmd.Flags().StringSliceVar(&r.Sites, "site", nil, "`site` that may receive the credential; repeatable")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
 func (a *App) credentialRemoveCommand() *cobra.Command {
-	cmd := command("rm NAME", "Remove a credential",
+	return command("rm NAME", "Remove a credential",
 		`Remove a credential. No site gets it from now on. The password or token itself stays valid until you revoke it at
 the archive.`,
 		"  consort credential rm eso",
 		argumentCount(1, 1), a.changeNamed((*userapi.Client).DeleteCredential, "Credential %s is removed."))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) printSavedCredential(saved *userapi.SavedCredential, err error) error {

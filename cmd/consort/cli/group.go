@@ -23,6 +23,7 @@ is not logged in.`,
 		a.groupListCommand(), a.groupSaveCommand("add", true), a.groupSaveCommand("set", false),
 		a.groupRemoveCommand())
 	cmd.Aliases = []string{"groups"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
@@ -93,12 +94,11 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 		"the group's `share` of all sites' cores when several groups have waiting jobs: a weight from 1 to 1000, "+
 			"relative to the other groups")
 	f.add(cmd.Flags())
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
 func (a *App) groupRemoveCommand() *cobra.Command {
-	cmd := command("rm NAME", "Delete a group",
+	return command("rm NAME", "Delete a group",
 		`Delete a group. Its members keep their accounts, but the group's limits stop applying to them. A group cannot be deleted
 while an access rule names it. Only operators can do this.`,
 		"  consort group rm radio",
@@ -117,8 +117,6 @@ while an access rule names it. Only operators can do this.`,
 			a.notify("Group %s is deleted. %s", args[0], members)
 			return nil
 		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) accessCommand() *cobra.Command {

@@ -41,7 +41,7 @@ job ends. You are not notified about jobs that you abort yourself.`,
 }
 
 func (a *App) userWebhookCommand() *cobra.Command {
-	cmd := command("set-webhook URL", "Set the URL that receives your job notifications",
+	return command("set-webhook URL", "Set the URL that receives your job notifications",
 		`Set the URL that gets a POST request when a job is done, for jobs with "--notify webhook". The new secret that signs the
 requests is printed on standard output. It is shown only once; running the command again creates a new secret.
 
@@ -60,6 +60,4 @@ The requests follow https://www.standardwebhooks.com. An empty URL turns webhook
 			_, err = fmt.Fprintln(a.Out, secret)
 			return err
 		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }

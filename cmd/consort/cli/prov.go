@@ -19,12 +19,14 @@ import (
 const maxLineage = 200
 
 func (a *App) provCommand() *cobra.Command {
-	return commandGroup("prov", "See where results come from and what was made from them",
+	cmd := commandGroup("prov", "See where results come from and what was made from them",
 		`Work with the provenance of jobs and results: see where a result comes from and what was made from it, export this as a
 document or a graph, compare jobs, check their records, and run them again.`,
 		a.provShowCommand(), a.provLineageCommand(), a.provGraphCommand(), a.provExportCommand(), a.provDiffCommand(),
 		a.provFootprintCommand(), a.provCiteCommand(), a.provKeepCommand(),
 		a.provVerifyCommand(), a.provRerunCommand(), a.provRetractCommand())
+	completeArguments(cmd, a.completeJobs())
+	return cmd
 }
 
 func (a *App) provShowCommand() *cobra.Command {
@@ -74,7 +76,6 @@ With --format json or n, print the provenance document of this one job instead, 
 	flags.StringVar(&result, "result", "", "`id` of the result, or ID/PATH for a file of a collection")
 	flags.BoolVar(&ascii, "ascii", false, "draw the tree with ASCII characters (default if the locale is not UTF-8)")
 	must(cmd.RegisterFlagCompletionFunc("format", fixedWords("tree", "json", "n")))
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 

@@ -55,7 +55,6 @@ paper that a code asks you to cite, only the DOI or bibcode is printed; look up 
 			return a.printCitation(s, args[0], bibtex)
 		}))
 	cmd.Flags().BoolVar(&bibtex, "bibtex", false, "print BibTeX entries")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -114,6 +113,5 @@ allow. The command prints how much of your quota they use. It never makes files 
 		}))
 	cmd.Flags().Var(flagvalue.Whole(&days, 365), "days", "`number` of days from now")
 	cmd.Flags().BoolVar(&k.DryRun, "dry-run", false, "change nothing; only show how much storage the files use")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }

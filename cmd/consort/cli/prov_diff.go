@@ -32,7 +32,6 @@ Exit status: 0 no differences, 1 differences. With --data, outputs with identica
 		}))
 	cmd.Flags().BoolVar(&all, "all", false, "also print what is the same")
 	cmd.Flags().BoolVar(&data, "data", false, "download outputs whose bytes differ, and compare their data")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -237,7 +236,7 @@ func listMembers(ctx context.Context, c *userapi.Client, job, result string) (ma
 }
 
 func (a *App) provVerifyCommand() *cobra.Command {
-	cmd := command("verify JOB|FILE|sweep:NAME", "Check that the files and the provenance of a job were not changed",
+	return command("verify JOB|FILE|sweep:NAME", "Check that the files and the provenance of a job were not changed",
 		`Ask the server to check a job. It computes the SHA-256 of the stored results, logs and inputs again, checks the
 signatures of the sites that ran the job, and compares what they signed with the record.
 
@@ -258,8 +257,6 @@ Exit status: 0 all checks passed, 1 a check failed.`,
 			}
 			return a.printReport(report)
 		}))
-	cmd.ValidArgsFunction = a.completeJobs()
-	return cmd
 }
 
 func (a *App) printReport(r *userapi.ProvReport) error {

@@ -128,7 +128,6 @@ JOB.svg in the working directory. Its path is printed on standard output.`,
 		})
 	s.flags(cmd)
 	cmd.Flags().BoolVar(&attributes, "attributes", false, "show the attributes of the nodes")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -202,7 +201,6 @@ including private ones. To publish a crate, use "consort crate".`,
 		"include the inputs too")
 	crate.addFlags(cmd)
 	must(cmd.RegisterFlagCompletionFunc("format", fixedWords(formatNames()...)))
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 

@@ -66,7 +66,6 @@ it. Jobs and files that you may not read are shown without details.`,
 	flags.Var(flagvalue.Whole(&f.limit, maxLineage), "limit", "maximum number of `jobs`")
 	flags.BoolVar(&f.same, "same", false, "also follow identical copies of a file (other files with the same SHA-256)")
 	flags.BoolVar(&f.ascii, "ascii", false, "draw with ASCII characters (default if the locale is not UTF-8)")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 

@@ -43,7 +43,6 @@ for "consort job wait".`,
 	flags.BoolVarP(&f.wait, "wait", "w", false, "wait until the job has ended, and compare the outputs")
 	flags.StringVar(&f.timeout, "timeout", "", "with --wait: stop waiting after this `time`, such as 10m")
 	addSettingFlags(cmd)
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 

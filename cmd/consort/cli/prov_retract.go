@@ -51,7 +51,6 @@ Only the owner of the job that produced the result, and operators, can retract i
 	flags.StringVar(&r.Reason, "reason", "", "`text` that says why the result should not be used (required)")
 	flags.BoolVar(&r.Withdraw, "withdraw", false, "undo the retraction")
 	flags.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 

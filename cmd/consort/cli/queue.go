@@ -65,7 +65,6 @@ func (a *App) closedCommand(use, short, long, example, done string, change usera
 	if change.Closed {
 		cmd.Flags().StringVar(&change.Message, "message", "", "`text` for users: why, and until when")
 	}
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	if change.Kind == "definition" {
 		cmd.ValidArgsFunction = a.completeDefinitions()
 	}

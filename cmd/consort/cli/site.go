@@ -18,6 +18,7 @@ a site.`,
 		a.siteDrainCommand(), a.siteResumeCommand(), a.siteStatusCommand(), a.siteDowntimeCommand(), a.siteTestCommand(),
 		a.siteConnectCommand(), a.siteAllowCommand(), a.siteDisconnectCommand(), a.sitePersonalCommand())
 	cmd.Aliases = []string{"sites"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
@@ -129,7 +130,6 @@ administrators can use this command.`,
 		`site connect" does over SSH; any user can do this`)
 	a.addAuthorityFlag(cmd, siteAuthorityUsage)
 	cmd.Flags().StringVar(&title, "title", "", "full `name` of the site, such as \"Observatoire de Paris, Meudon\"")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
@@ -145,12 +145,10 @@ func (a *App) printInvitation(i *userapi.Invitation) error {
 }
 
 func (a *App) siteRevokeCommand() *cobra.Command {
-	cmd := command("revoke NAME", "Revoke a site's key",
+	return command("revoke NAME", "Revoke a site's key",
 		`Revoke a site's key, for example because the key was stolen or the site has left. The site gets no more jobs and cannot
 deliver results. To accept the site again, invite it again. Operators and the site's administrators can use this
 command.`,
 		"  consort site revoke meudon",
 		argumentCount(1, 1), a.changeNamed((*userapi.Client).RevokeSite, "The site %s is revoked."))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }

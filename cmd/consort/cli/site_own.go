@@ -45,7 +45,7 @@ type ownSite struct {
 
 // ownSiteCommand makes such a command, whose first argument is a site or a destination.
 func (a *App) ownSiteCommand(o *ownSite, cmd *cobra.Command, run func(context.Context, []string) error) *cobra.Command {
-	o.App, o.cmd, cmd.ValidArgsFunction = a, cmd, cobra.NoFileCompletions
+	o.App, o.cmd = a, cmd
 	cmd.Flags().StringArrayVar(&o.sshOptions, "ssh", nil, "extra ssh `option`, such as --ssh=-p2222; repeatable")
 	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
 		o.c = c

@@ -14,7 +14,7 @@ import (
 )
 
 func (a *App) siteStatusCommand() *cobra.Command {
-	cmd := command("status [SEARCH]", "Show which sites take jobs, and which code works where",
+	return command("status [SEARCH]", "Show which sites take jobs, and which code works where",
 		`Show the sites that you may use, or those whose name, title or tag contains SEARCH: their state, their planned downtimes,
 and each code's test outcome: passed, failed or differs. While a code's test fails at a site, that code's jobs go to other
 sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs wait there.`,
@@ -40,8 +40,6 @@ sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs 
 			}
 			return a.printSiteStatus(all)
 		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
@@ -103,14 +101,12 @@ func downtimeText(d userapi.Downtime) string {
 }
 
 func (a *App) siteTestCommand() *cobra.Command {
-	cmd := command("test NAME", "Run the tests of all codes at a site again",
+	return command("test NAME", "Run the tests of all codes at a site again",
 		`Run the tests of all codes at a site again, for example after a repair. "consort site status" shows the outcomes.
 Operators and the administrators of the site can do this.`,
 		"  consort site test meudon",
 		argumentCount(1, 1), a.changeNamed((*userapi.Client).RunTests,
 			"The site %s runs its tests again. See: consort site status %[1]s"))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) siteDowntimeCommand() *cobra.Command {
@@ -158,7 +154,6 @@ the site's administrators can do this.`,
 	flags.StringVar(&end, "end", "", "end `time`, or the downtime's length, such as 12h")
 	flags.StringVar(&reason, "reason", "", "`text` that users will see")
 	flags.BoolVar(&cancel, "cancel", false, "remove the downtime; if the site has several, --start chooses it")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 

@@ -27,6 +27,7 @@ limits what a token can be used for:
 An application's token lets a portal's server run selected codes for the portal's own users.`,
 		a.tokenListCommand(), a.tokenAddCommand(), a.tokenRevokeCommand())
 	cmd.Aliases = []string{"tokens"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
@@ -138,11 +139,9 @@ That user can run only these codes, and sees only its own jobs.`,
 }
 
 func (a *App) tokenRevokeCommand() *cobra.Command {
-	cmd := command("revoke ID", "Revoke a token",
+	return command("revoke ID", "Revoke a token",
 		`Refuse a token from now on. Browsers that logged in with it are logged out. This cannot be undone.`,
 		"  consort token revoke x3kq7mnb2a",
 		argumentCount(1, 1), a.changeNamed((*userapi.Client).RevokeToken,
 			"Token %s is revoked, with all tokens that were created with it."))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }

@@ -123,6 +123,5 @@ Each job counts once, and in full. Energy and CO2e are estimated from the factor
 		}))
 	cmd.Flags().BoolVar(&alone, "alone", false, "count only this job, or the job that produced this file, without "+
 		"upstream jobs")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }

@@ -26,6 +26,7 @@ Only operators can list and change users. Users are never deleted, because their
 		a.userDisconnectCommand(), a.userWebhookCommand(), a.userAlertsCommand())
 	cmd.AddCommand(a.removalCommand("user", "ada"))
 	cmd.Aliases = []string{"users"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
@@ -57,12 +58,10 @@ func (a *App) userListCommand() *cobra.Command {
 }
 
 func (a *App) userShowCommand() *cobra.Command {
-	cmd := command("show [NAME]", "Show your account and its usage",
+	return command("show [NAME]", "Show your account and its usage",
 		`Show your roles and groups, and how much of your limits your jobs use. Operators can show other users.`,
 		"  consort user show\n  consort user show ada -o json",
 		argumentCount(0, 1), operate(a, (*userapi.Client).Account, a.printAccount))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) printAccount(account *userapi.Account) error {
@@ -154,12 +153,11 @@ Only operators can do this.`,
 		return nil
 	})
 	f.add(cmd.Flags())
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
 func (a *App) userInviteCommand() *cobra.Command {
-	cmd := command("invite NAME", "Let a user set a password",
+	return command("invite NAME", "Let a user set a password",
 		`Print a link to a page on which the user sets a password, or connects an OpenID Connect login. The link works once,
 within seven days. Send it only to that user. Use it also when a user has forgotten their password. Only operators
 can do this.`,
@@ -176,8 +174,6 @@ can do this.`,
 			_, err = fmt.Fprintln(a.Out, safeLine(invitation.Link))
 			return err
 		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) userSetCommand() *cobra.Command {
@@ -206,7 +202,6 @@ them. A disabled user cannot log in, and their waiting jobs do not start. Only o
 	})
 	f.add(cmd.Flags())
 	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "disable the user; --disabled=false enables the user again")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
@@ -228,11 +223,9 @@ func (a *App) reportJobsOf(ctx context.Context, c *userapi.Client, user string, 
 }
 
 func (a *App) userDisconnectCommand() *cobra.Command {
-	cmd := command("disconnect NAME", "Let a user connect with another OpenID Connect identity",
+	return command("disconnect NAME", "Let a user connect with another OpenID Connect identity",
 		`Unlink a user from their identities at OpenID Connect providers. A verified email address or an invitation connects
 the user again. Only operators can do this.`,
 		"  consort user disconnect ada",
 		argumentCount(1, 1), a.changeNamed((*userapi.Client).DisconnectUser, "User %s is disconnected."))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
