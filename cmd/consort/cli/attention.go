@@ -27,8 +27,7 @@ site administrator sees only the problems of that site. To have them sent to you
 			if len(list.Checked) > 0 {
 				text += "Checked, and no problem found: " + strings.Join(list.Checked, ", ") + ".\n"
 			}
-			_, err := fmt.Fprint(a.Out, safeText(text))
-			return err
+			return a.printText(text)
 		}))
 }
 

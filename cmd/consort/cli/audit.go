@@ -70,16 +70,12 @@ func readAudit(
 }
 
 func (a *App) printAudit(entries []userapi.AuditEntry) error {
-	if a.output == jsonFormat {
-		return a.printJSON(entries)
-	}
-	rows := make([][]string, len(entries))
-	for i, e := range entries {
+	heading := []string{"TIME (UTC)", "BY", "ACTION", "ABOUT", "CLIENT", "DETAILS"}
+	return printList(a, entries, heading, func(e userapi.AuditEntry) []string {
 		about := strings.TrimSpace(e.Kind + " " + e.Name)
 		if e.User != "" && e.User != e.Name && e.User != e.By {
 			about += " of " + e.User
 		}
-		rows[i] = []string{timeText(e.Time), e.By, e.Action, about, e.Client, e.Details}
-	}
-	return a.printTable([]string{"TIME (UTC)", "BY", "ACTION", "ABOUT", "CLIENT", "DETAILS"}, rows)
+		return []string{timeText(e.Time), e.By, e.Action, about, e.Client, e.Details}
+	})
 }

@@ -23,28 +23,22 @@ func (a *App) budgetCommand() *cobra.Command {
 }
 
 func (a *App) budgetListCommand() *cobra.Command {
-	cmd := command("ls", "Show what is left of the budgets",
+	return listCommand("Show what is left of the budgets",
 		`List the budgets of your groups and those for your sites. Operators and auditors see all.`,
 		"  consort budget ls\n  consort budget ls -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Budgets(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Budgets)
-			}
-			var rows [][]string
-			for _, b := range list.Budgets {
-				rows = append(rows, []string{
+			heading := []string{"GROUP", "SITE", "PERIOD", "CORE HOURS", "USED", "LEFT", "AT THIS PACE"}
+			return printList(a, list.Budgets, heading, func(b userapi.Budget) []string {
+				return []string{
 					b.Group, cmp.Or(b.Site, "(all)"), usagetext.Period(b.After, b.Before), usagetext.Hours(b.CoreHours),
 					fmt.Sprint(usagetext.Percent(&b), " %"), usagetext.Hours(b.LeftCoreHours), usagetext.Outlook(&b),
-				})
-			}
-			return a.printTable([]string{"GROUP", "SITE", "PERIOD", "CORE HOURS", "USED", "LEFT", "AT THIS PACE"}, rows)
+				}
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) budgetSetCommand() *cobra.Command {

@@ -60,7 +60,7 @@ func (a *App) printCluster(status *userapi.Cluster) error {
 			text += "Attention: " + problem + "\n"
 		}
 	}
-	if _, err := fmt.Fprint(a.Out, safeText(text)); err != nil || status.Files == nil {
+	if err := a.printText(text); err != nil || status.Files == nil {
 		return err
 	}
 	return a.printUnsafeFiles(status.Files.Examples)
@@ -126,8 +126,7 @@ because whoever uses it receives the cluster's keys and all its data.`,
 			if !a.quiet {
 				line = "consort coordinator --config /etc/consort/coordinator.toml --join " + i.Token
 			}
-			_, err := fmt.Fprintln(a.Out, safeLine(line))
-			return err
+			return a.printLine(safeLine(line))
 		}))
 	cmd.Flags().Var(flagvalue.Duration(&life, time.Hour), "valid-for", "`time` until the token expires, such as 30m")
 	return cmd

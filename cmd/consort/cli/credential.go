@@ -30,18 +30,15 @@ with one of its prefixes. The code does not receive it, but the administrators o
 }
 
 func (a *App) credentialListCommand() *cobra.Command {
-	cmd := command("ls", "List your credentials", `List your credentials, without their secrets.`,
+	return listCommand("List your credentials", `List your credentials, without their secrets.`,
 		"  consort credential ls",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Credentials(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Credentials)
-			}
-			rows := make([][]string, len(list.Credentials))
-			for i, c := range list.Credentials {
+			heading := []string{"NAME", "KIND", "SITES", "STORED (UTC)", "EXPIRES (UTC)", "PREFIXES"}
+			return printList(a, list.Credentials, heading, func(c userapi.Credential) []string {
 				expires, prefixes := timeText(c.Expires), strings.Join(c.Prefixes, " ")
 				if c.Expired {
 					expires += " (expired)"
@@ -54,12 +51,9 @@ func (a *App) credentialListCommand() *cobra.Command {
 				} else if c.RequesterPays {
 					prefixes += " (requester pays)"
 				}
-				rows[i] = []string{c.Name, c.Kind, strings.Join(c.Sites, ","), timeText(c.Stored), expires, prefixes}
-			}
-			return a.printTable([]string{"NAME", "KIND", "SITES", "STORED (UTC)", "EXPIRES (UTC)", "PREFIXES"}, rows)
+				return []string{c.Name, c.Kind, strings.Join(c.Sites, ","), timeText(c.Stored), expires, prefixes}
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) credentialAddCommand() *cobra.Command {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -34,11 +35,11 @@ func (a *App) definitionCommand() *cobra.Command {
 }
 
 func (a *App) definitionListCommand() *cobra.Command {
-	cmd := command("ls", "List the codes that can be run",
+	return listCommand("List the codes that can be run",
 		`List the published job definitions, each with its newest version. If the server could not publish a definition,
 operators see the reason on standard error.`,
 		"  consort definition ls\n  consort definition ls -o json",
-		argumentCount(0, 0), a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Definitions(ctx)
 			if err != nil {
 				return err
@@ -63,8 +64,6 @@ operators see the reason on standard error.`,
 			}
 			return nil
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) definitionShowCommand() *cobra.Command {
@@ -306,26 +305,21 @@ func (a *App) printLinted(all []lintResult) error {
 	if a.output == jsonFormat {
 		return a.printJSON(all)
 	}
+	var text strings.Builder
 	for _, l := range all {
 		for _, e := range l.Errors {
-			if _, err := fmt.Fprintln(a.Out, safeText(e.text)); err != nil {
-				return err
-			}
+			fmt.Fprintln(&text, safeText(e.text))
 		}
 		if len(l.Errors) > 0 {
 			continue
 		}
-		_, err := fmt.Fprintf(a.Out, "%s: %s %s is correct, digest %s\n", safeLine(l.Path), l.Name, l.Version, l.Digest)
-		if err != nil {
-			return err
-		}
+		fmt.Fprintf(&text, "%s: %s %s is correct, digest %s\n", safeLine(l.Path), l.Name, l.Version, l.Digest)
 		for _, w := range l.Warnings {
-			if _, err := fmt.Fprintf(a.Out, "%s: warning: %s\n", safeLine(l.Path), w); err != nil {
-				return err
-			}
+			fmt.Fprintf(&text, "%s: warning: %s\n", safeLine(l.Path), w)
 		}
 	}
-	return nil
+	_, err := io.WriteString(a.Out, text.String())
+	return err
 }
 
 // lint checks the definition at a path that the user gave: a folder, or the definition.toml in it.

@@ -123,7 +123,7 @@ func (a *App) writeFolder(dir string, files map[string][]byte) error {
 		return a.printJSON(names)
 	}
 	for _, name := range names {
-		if _, err := fmt.Fprintln(a.Out, safeText(name)); err != nil {
+		if err := a.printLine(safeText(name)); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,11 +43,7 @@ automatically. With --update, all packages, or the named ones, get their newest 
 				return fmt.Errorf("%s has no [packages] table, so there are no dependencies to lock", filepath.Join(own.Dir, definition.MainFile))
 			}
 			path := filepath.Join(own.Dir, packages.LockFile)
-			if a.output == jsonFormat {
-				return a.printJSON(map[string]string{"path": path, "sha256": lock.SHA256})
-			}
-			_, err = fmt.Fprintln(a.Out, safeLine(path))
-			return err
+			return a.printJSONOrLine(map[string]string{"path": path, "sha256": lock.SHA256}, safeLine(path))
 		})
 	cmd.Flags().BoolVar(&update, "update", false, "use the newest versions that the dependency list allows")
 	return cmd
@@ -65,9 +60,7 @@ func (a *App) openProject(ctx context.Context, path string, update *solve.Update
 		return nil, err
 	}
 	ofPackages, err := own.Lint()
-	for _, warning := range slices.Concat(own.Bundle.Warnings, ofPackages) {
-		a.notify("Warning: %s", warning)
-	}
+	a.warnAll(slices.Concat(own.Bundle.Warnings, ofPackages))
 	return own, err
 }
 
@@ -133,8 +126,7 @@ func (a *App) printInstallations(all []userapi.Installation) error {
 	if err := a.printSection("Packages at sites", []string{"SITE", "STATE", "REASON"}, rows); err != nil {
 		return err
 	}
-	_, err := io.WriteString(a.Out, safeText(logs))
-	return err
+	return a.printText(logs)
 }
 
 // reportRefusedPackages names the sites that allow a version and do not install its packages.

@@ -107,11 +107,7 @@ func (a *App) publish(
 	if own.Bundle.Definition.Lock != nil {
 		a.reportRefusedPackages(ctx, c, ref)
 	}
-	if a.output == jsonFormat {
-		return a.printJSON(p)
-	}
-	_, err = fmt.Fprintln(a.Out, safeLine(ref))
-	return err
+	return a.printJSONOrLine(p, safeLine(ref))
 }
 
 // reportSites says where an uploaded version runs, and who gets it.

@@ -173,9 +173,7 @@ func (a *App) tryPolicy(file string) (*policy.Policy, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, warning := range p.Warnings {
-			a.notify("Warning: %s", warning)
-		}
+		a.warnAll(p.Warnings)
 		return p, p.Ignored.Err()
 	}
 	return &policy.Policy{

@@ -28,25 +28,19 @@ is not logged in.`,
 }
 
 func (a *App) groupListCommand() *cobra.Command {
-	cmd := command("ls", "List the groups", `List the groups with their shares and limits.`,
+	return listCommand("List the groups", `List the groups with their shares and limits.`,
 		"  consort group ls\n  consort group ls -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Groups(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Groups)
-			}
-			rows := make([][]string, len(list.Groups))
-			for i, g := range list.Groups {
+			heading := []string{"NAME", "SHARE", "MAX JOBS", "MAX SIZE", "TITLE"}
+			return printList(a, list.Groups, heading, func(g userapi.Group) []string {
 				jobs, size := limitTexts(g.MaxJobs, g.MaxBytes)
-				rows[i] = []string{g.Name, strconv.Itoa(g.Share), jobs, size, g.Title}
-			}
-			return a.printTable([]string{"NAME", "SHARE", "MAX JOBS", "MAX SIZE", "TITLE"}, rows)
+				return []string{g.Name, strconv.Itoa(g.Share), jobs, size, g.Title}
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 // groupSaveCommand returns the command that creates a group, or the one that changes it.
@@ -127,26 +121,20 @@ groups. Other users do not see such a definition, and their jobs do not run at s
 }
 
 func (a *App) accessListCommand() *cobra.Command {
-	cmd := command("ls", "List the access rules", `List the definitions and sites that only some users may use,
+	return listCommand("List the access rules", `List the definitions and sites that only some users may use,
 and the sites that have access to drafts and restricted codes.`,
 		"  consort access ls\n  consort access ls -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.AccessRules(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Rules)
-			}
-			rows := make([][]string, len(list.Rules))
-			for i, r := range list.Rules {
-				rows[i] = []string{r.Kind, r.Name, strings.Join(r.Users, ", "), strings.Join(r.Groups, ", "),
+			heading := []string{"KIND", "NAME", "USERS", "GROUPS", "SITES"}
+			return printList(a, list.Rules, heading, func(r userapi.Access) []string {
+				return []string{r.Kind, r.Name, strings.Join(r.Users, ", "), strings.Join(r.Groups, ", "),
 					strings.Join(r.Sites, ", ")}
-			}
-			return a.printTable([]string{"KIND", "NAME", "USERS", "GROUPS", "SITES"}, rows)
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) accessSetCommand() *cobra.Command {

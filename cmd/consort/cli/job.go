@@ -65,7 +65,7 @@ func (a *App) jobListCommand() *cobra.Command {
 		f     jobFilter
 		limit int
 	)
-	cmd := command("ls", "List jobs, newest first",
+	cmd := listCommand("List jobs, newest first",
 		`List jobs, newest first. Archived jobs, whose files were deleted, are listed only with --phase ARCHIVED.`,
 		`  consort job ls
   consort job ls --phase QUEUED --phase EXECUTING
@@ -74,7 +74,7 @@ func (a *App) jobListCommand() *cobra.Command {
   consort job ls --label 'night-*' -p clip=2 --input lc.csv --after 7d
   consort job ls --search "m31 survey"
   consort job ls --definition periodogram --after 2026-01-01 --limit 0 -o json`,
-		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
+		func(cmd *cobra.Command, _ []string) error {
 			q, err := f.parse(cmd)
 			if err != nil {
 				return err
@@ -84,7 +84,6 @@ func (a *App) jobListCommand() *cobra.Command {
 			}
 			return a.listJobs(cmd.Context(), q, limit, cmd.Flags().Changed("limit"))
 		})
-	cmd.Aliases = []string{"list"}
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	a.addFilterFlags(cmd, &f)
 	cmd.Flags().Var(flagvalue.Whole(&limit, 50), "limit", "maximum number of jobs; 0 lists all")

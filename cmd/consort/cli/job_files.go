@@ -144,11 +144,7 @@ func (a *App) getSnapshot(ctx context.Context, c *userapi.Client, job, file, to 
 	if err != nil {
 		return err
 	}
-	if a.output == jsonFormat {
-		return a.printJSON(map[string]any{"path": to, "changed": changed})
-	}
-	_, err = fmt.Fprintln(a.Out, to)
-	return err
+	return a.printJSONOrLine(map[string]any{"path": to, "changed": changed}, to)
 }
 
 func (a *App) printSnapshot(staged io.Reader) error {

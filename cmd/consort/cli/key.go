@@ -23,11 +23,7 @@ has its own key, unless you copy that directory. Anyone with your private key an
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(map[string]string{"key": key.Public()})
-			}
-			_, err = fmt.Fprintln(a.Out, key.Public())
-			return err
+			return a.printJSONOrLine(map[string]string{"key": key.Public()}, key.Public())
 		})
 }
 

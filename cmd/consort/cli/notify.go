@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -57,7 +56,6 @@ The requests follow https://www.standardwebhooks.com. An empty URL turns webhook
 				a.notify("Your webhooks are turned off.")
 				return nil
 			}
-			_, err = fmt.Fprintln(a.Out, secret)
-			return err
+			return a.printLine(secret)
 		}))
 }

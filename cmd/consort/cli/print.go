@@ -111,6 +111,39 @@ func (a *App) printTable(heading []string, rows [][]string) error {
 	return err
 }
 
+// printList prints items as JSON, or as a table with one row for each item.
+func printList[T any](a *App, items []T, heading []string, row func(T) []string) error {
+	if a.output == jsonFormat {
+		return a.printJSON(items)
+	}
+
+	rows := make([][]string, len(items))
+	for i, item := range items {
+		rows[i] = row(item)
+	}
+	return a.printTable(heading, rows)
+}
+
+// printLine prints a line on standard output. The caller makes it safe for a terminal.
+func (a *App) printLine(line string) error {
+	_, err := fmt.Fprintln(a.Out, line)
+	return err
+}
+
+// printText prints text on standard output, without the characters that could control a terminal.
+func (a *App) printText(text string) error {
+	_, err := io.WriteString(a.Out, safeText(text))
+	return err
+}
+
+// printJSONOrLine prints v as JSON, or the line that stands for it.
+func (a *App) printJSONOrLine(v any, line string) error {
+	if a.output == jsonFormat {
+		return a.printJSON(v)
+	}
+	return a.printLine(line)
+}
+
 // printFacts prints names with their values, without those that are empty.
 func (a *App) printFacts(facts [][2]string) error {
 	widest := 0
@@ -186,6 +219,13 @@ type runFunc func(cmd *cobra.Command, args []string) error
 // command makes a command with the fields that nearly all commands of this package need.
 func command(use, short, long, example string, args cobra.PositionalArgs, run runFunc) *cobra.Command {
 	return &cobra.Command{Use: use, Short: short, Long: long, Example: example, Args: args, RunE: run}
+}
+
+// listCommand makes the command "ls" of a group.
+func listCommand(short, long, example string, run runFunc) *cobra.Command {
+	cmd := command("ls", short, long, example, argumentCount(0, 0), run)
+	cmd.Aliases = []string{"list"}
+	return cmd
 }
 
 // leastReason is how many characters of a reason a terminal should show.

@@ -67,9 +67,7 @@ With --format json or n, print the provenance document of this one job instead, 
 			if err != nil {
 				return err
 			}
-			out, closeOut := a.rawOutput()
-			_, err = out.Write(doc)
-			return errors.Join(err, closeOut())
+			return a.printRaw(string(doc))
 		})
 	flags := cmd.Flags()
 	flags.StringVar(&format, "format", "tree", "tree, json (PROV-JSON) or n (PROV-N)")

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -75,8 +74,7 @@ func (a *App) printCitation(s *userapi.Study, named string, bibtex bool) error {
 	} else if note := study.SoftwareNote(s); note != "" {
 		a.notify("%s", note)
 	}
-	_, err := io.WriteString(a.Out, safeText(text))
-	return err
+	return a.printText(text)
 }
 
 func (a *App) provKeepCommand() *cobra.Command {

@@ -251,11 +251,7 @@ func (a *App) saveDocument(name, form string, replace bool, write func(io.Writer
 	if err := writeDocumentFile(name, replace, write); err != nil {
 		return err
 	}
-	if a.output == jsonFormat {
-		return a.printJSON(map[string]string{"path": name, "format": form})
-	}
-	_, err := fmt.Fprintln(a.Out, name)
-	return err
+	return a.printJSONOrLine(map[string]string{"path": name, "format": form}, name)
 }
 
 // fileNameFor returns the name for a document without --to, from the job, the job and its result, or the file on disk.

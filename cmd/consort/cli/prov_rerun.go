@@ -90,7 +90,7 @@ func (a *App) rerun(cmd *cobra.Command, text string, f *rerunFlags) error {
 	a.warnAboutJob(&made)
 	again := userapi.Ref{Definition: job.Definition, ID: made.ID}
 	if a.output != jsonFormat || !f.wait {
-		if _, err := fmt.Fprintln(a.Out, again.ID); err != nil {
+		if err := a.printLine(again.ID); err != nil {
 			return err
 		}
 	}

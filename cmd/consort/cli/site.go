@@ -23,12 +23,12 @@ a site.`,
 }
 
 func (a *App) siteListCommand() *cobra.Command {
-	cmd := command("ls", "List the sites",
+	return listCommand("List the sites",
 		`List the sites with their state: invited, enrolled, online, offline or revoked. Below the list, the command prints
 planned downtimes, and the reason if a site accepts no jobs, is drained, or has a policy rule that gets no jobs.
 Operators also see there whether jobs can reach a site's key or policy.`,
 		"  consort site ls\n  consort site ls -o json",
-		argumentCount(0, 0), a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Sites(ctx)
 			if err != nil {
 				return err
@@ -54,8 +54,6 @@ Operators also see there whether jobs can reach a site's key or policy.`,
 			}
 			return a.printSiteProblems(list.Sites)
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) printSiteProblems(sites []userapi.Site) error {
@@ -140,8 +138,7 @@ func (a *App) printInvitation(i *userapi.Invitation) error {
 	}
 	a.notify("Paste these lines into a shell at the site before %s UTC. The token is shown only once:",
 		timeText(i.Expires))
-	_, err := fmt.Fprintln(a.Out, safeText(i.Command))
-	return err
+	return a.printLine(safeText(i.Command))
 }
 
 func (a *App) siteRevokeCommand() *cobra.Command {

@@ -288,6 +288,5 @@ func (a *App) addOwnSite(cmd *cobra.Command, c *userapi.Client, name, title stri
 	}
 	a.notify("Paste these lines into bash on the cluster before %s UTC. They download the agent, unless you have "+
 		"already put it in the directory that they name. "+trustsServer+".", timeText(i.Expires))
-	_, err = fmt.Fprintln(a.Out, i.Command)
-	return err
+	return a.printLine(i.Command)
 }

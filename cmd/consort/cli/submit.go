@@ -278,9 +278,7 @@ func (f *submitFlags) allowMissingRows(cmd *cobra.Command) error {
 // warnAboutJob prints a warning for each doubtful value and retracted input. The job runs anyway: it may be a test of
 // that input.
 func (a *App) warnAboutJob(made *userapi.Submitted) {
-	for _, warning := range made.Warnings {
-		a.notify("Warning: %s", warning)
-	}
+	a.warnAll(made.Warnings)
 	for _, entity := range made.Retracted {
 		a.notify("Warning: the input %s was retracted. See why with: consort job get %s", entity, made.ID)
 	}
@@ -311,7 +309,7 @@ func (a *App) finishSubmit(
 	ctx context.Context, c *userapi.Client, job userapi.Ref, f *submitFlags, timeout time.Duration,
 ) error {
 	if a.output != jsonFormat {
-		if _, err := fmt.Fprintln(a.Out, job.ID); err != nil {
+		if err := a.printLine(job.ID); err != nil {
 			return err
 		}
 	}

@@ -43,11 +43,10 @@ func (a *App) sweepAction(use, short, long, example string, most int, run client
 
 func (a *App) sweepListCommand() *cobra.Command {
 	var code string
-	cmd := command("ls", "List sweeps", "List your sweeps and those that others share with you, the newest first.",
-		"  consort sweep ls\n  consort sweep ls --definition fit.py -o json", argumentCount(0, 0),
+	cmd := listCommand("List sweeps", "List your sweeps and those that others share with you, the newest first.",
+		"  consort sweep ls\n  consort sweep ls --definition fit.py -o json",
 		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error { return a.listSweeps(ctx, c, code) }))
 	cmd.Flags().StringVar(&code, "definition", "", "only sweeps of this code or script, `NAME[@VERSION]`")
-	cmd.Aliases = []string{"list"}
 	return cmd
 }
 

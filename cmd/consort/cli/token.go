@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -36,11 +35,11 @@ func (a *App) tokenListCommand() *cobra.Command {
 		user, application string
 		all               bool
 	)
-	cmd := command("ls", "List your tokens and logins",
+	cmd := listCommand("List your tokens and logins",
 		`List your tokens and logins, including expired and revoked ones. To log out a browser or program, revoke its
 login. Operators can list the tokens of other users and of applications.`,
 		"  consort token ls\n  consort token ls --user ada\n  consort token ls --all -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			if all {
 				user = userapi.AllUsers
 			} else if application != "" {
@@ -50,21 +49,15 @@ login. Operators can list the tokens of other users and of applications.`,
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Tokens)
-			}
-			rows := make([][]string, len(list.Tokens))
-			for i, t := range list.Tokens {
-				rows[i] = []string{t.ID, t.User, t.State, t.Scope, timeText(t.Created), timeText(t.Expires), tokenName(t)}
-			}
 			heading := []string{"ID", "USER", "STATE", "SCOPE", "CREATED (UTC)", "EXPIRES (UTC)", "NAME"}
-			return a.printTable(heading, rows)
+			return printList(a, list.Tokens, heading, func(t userapi.Token) []string {
+				return []string{t.ID, t.User, t.State, t.Scope, timeText(t.Created), timeText(t.Expires), tokenName(t)}
+			})
 		}))
 	cmd.Flags().StringVar(&user, "user", "", "the tokens of this `user`")
 	cmd.Flags().BoolVar(&all, "all", false, "the tokens of all users and applications")
 	cmd.Flags().StringVar(&application, "application", "", "the tokens of the application with this `name`")
 	cmd.MarkFlagsMutuallyExclusive("user", "all", "application")
-	cmd.Aliases = []string{"list"}
 	return cmd
 }
 
@@ -121,8 +114,7 @@ That user can run only these codes, and sees only its own jobs.`,
 			until = "until " + timeText(added.Expires) + " UTC"
 		}
 		a.notify("Token %s of %s is valid %s. It is shown only once:", added.ID, added.User, until)
-		_, err = fmt.Fprintln(a.Out, safeLine(added.Token))
-		return err
+		return a.printLine(safeLine(added.Token))
 	})
 	cmd.Flags().StringVar(&token.User, "user", "", "create the token for this `user`")
 	cmd.Flags().StringVar(&token.Application, "application", "", "create the token for the application with this "+

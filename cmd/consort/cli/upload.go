@@ -53,11 +53,7 @@ func (a *App) sendUpload(ctx context.Context, c *userapi.Client, args []string) 
 	if err != nil {
 		return adviseResuming(err)
 	}
-	if a.output == jsonFormat {
-		return a.printJSON(done)
-	}
-	_, err = fmt.Fprintln(a.Out, userapi.UploadScheme+safeLine(done.ID))
-	return err
+	return a.printJSONOrLine(done, userapi.UploadScheme+safeLine(done.ID))
 }
 
 func (a *App) listUploads(ctx context.Context, c *userapi.Client, _ []string) error {

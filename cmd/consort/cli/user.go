@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -31,30 +30,24 @@ Only operators can list and change users. Users are never deleted, because their
 }
 
 func (a *App) userListCommand() *cobra.Command {
-	cmd := command("ls", "List the users", `List the users with their roles, groups and limits.`,
+	return listCommand("List the users", `List the users with their roles, groups and limits.`,
 		"  consort user ls\n  consort user ls -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Accounts(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Users)
-			}
-			rows := make([][]string, len(list.Users))
-			for i, u := range list.Users {
+			heading := []string{"NAME", "STATE", "ROLES", "GROUPS", "MAX JOBS", "MAX SIZE", "FULL NAME"}
+			return printList(a, list.Users, heading, func(u userapi.User) []string {
 				state := "active"
 				if u.Disabled {
 					state = "disabled"
 				}
 				jobs, size := limitTexts(u.MaxJobs, u.MaxBytes)
-				rows[i] = []string{u.Name, state, strings.Join(u.Roles, ", "), strings.Join(u.Groups, ", "), jobs, size,
+				return []string{u.Name, state, strings.Join(u.Roles, ", "), strings.Join(u.Groups, ", "), jobs, size,
 					u.FullName}
-			}
-			return a.printTable([]string{"NAME", "STATE", "ROLES", "GROUPS", "MAX JOBS", "MAX SIZE", "FULL NAME"}, rows)
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) userShowCommand() *cobra.Command {
@@ -171,8 +164,7 @@ can do this.`,
 				return a.printJSON(invitation)
 			}
 			a.notify("Send this link to %s. It works once, until %s UTC:", args[0], timeText(invitation.Expires))
-			_, err = fmt.Fprintln(a.Out, safeLine(invitation.Link))
-			return err
+			return a.printLine(safeLine(invitation.Link))
 		}))
 }
 

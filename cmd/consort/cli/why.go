@@ -105,9 +105,7 @@ func (a *App) dryRun(ctx context.Context, c *userapi.Client, s *userapi.Submissi
 	if err != nil {
 		return err
 	}
-	for _, warning := range answers.Warnings {
-		a.notify("Warning: %s", warning)
-	}
+	a.warnAll(answers.Warnings)
 	if a.output == jsonFormat {
 		err = a.printJSON(answers)
 	} else {
