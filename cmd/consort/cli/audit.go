@@ -32,7 +32,12 @@ someone other than its owner. Entries are kept for a year. Only operators and au
 				return usageError(cmd, "--since: %v", err)
 			}
 		}
-		entries, more, err := readAudit(ctx, c, q, limit)
+		readPage := func(cursor string, size int) ([]userapi.AuditEntry, string, error) {
+			q.Cursor, q.Limit = cursor, size
+			page, err := c.Audit(ctx, q)
+			return page.Entries, page.Next, err
+		}
+		entries, more, err := readPagedList(limit, readPage)
 		if err != nil {
 			return err
 		}
@@ -45,28 +50,6 @@ someone other than its owner. Entries are kept for a year. Only operators and au
 	cmd.Flags().StringVar(&since, "since", "", "only what happened at or after this `time` (UTC)")
 	cmd.Flags().Var(flagvalue.Whole(&limit, 50), "limit", "maximum number of entries; 0 lists all")
 	return cmd
-}
-
-// readAudit reads up to limit entries; 0 is no limit. It also returns whether there are more.
-func readAudit(
-	ctx context.Context, c *userapi.Client, q userapi.AuditQuery, limit int,
-) (entries []userapi.AuditEntry, more bool, err error) {
-	entries = []userapi.AuditEntry{}
-	for {
-		q.Limit = maxPage
-		if limit > 0 {
-			q.Limit = min(maxPage, limit-len(entries))
-		}
-		page, err := c.Audit(ctx, q)
-		if err != nil {
-			return nil, false, err
-		}
-		entries = append(entries, page.Entries...)
-		if page.Next == "" || page.Next == q.Cursor || limit > 0 && len(entries) >= limit {
-			return entries, page.Next != "", nil
-		}
-		q.Cursor = page.Next
-	}
 }
 
 func (a *App) printAudit(entries []userapi.AuditEntry) error {

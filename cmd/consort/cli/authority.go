@@ -8,12 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"consort/shared/atomicfile"
 	"consort/shared/shellword"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -139,10 +137,7 @@ func (a *App) saveAuthority(server string) error {
 	if path == "" {
 		return fmt.Errorf("cannot save the certificate authority: %s is not set", a.system.homeVariable())
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("save the certificate authority: %w", err)
-	}
-	if err := atomicfile.Write(path, text, 0o600); err != nil {
+	if err := writePrivateFile(path, text); err != nil {
 		return fmt.Errorf("save the certificate authority: %w", err)
 	}
 	a.notify("Saved the certificate authority for %s.", server)

@@ -215,10 +215,8 @@ func (a *App) newClient(cfg userapi.Config) (*userapi.Client, error) {
 
 // serverURL returns the server that the flags, the environment or the last login name.
 func (a *App) serverURL() (string, error) {
-	for _, s := range []string{a.server, a.Getenv(envServer)} {
-		if s != "" {
-			return s, nil
-		}
+	if server := cmp.Or(a.server, a.Getenv(envServer)); server != "" {
+		return server, nil
 	}
 	l, err := a.readLogins()
 	if err != nil {

@@ -61,9 +61,8 @@ func (a *App) initFrom(dir, name, code string) error {
 		return fmt.Errorf("%s: %w", code, err)
 	}
 	for path := range made.Files { // the code can be in the folder already
-		old, errOld := os.Stat(filepath.Join(source, path))
-		there, errThere := os.Stat(filepath.Join(dir, path))
-		if slices.Contains(slices.Concat(made.Copied, made.Lists), path) && errOld == nil && errThere == nil && os.SameFile(old, there) {
+		isOwn := slices.Contains(made.Copied, path) || slices.Contains(made.Lists, path)
+		if isOwn && leadToOneFile(filepath.Join(source, path), filepath.Join(dir, path)) {
 			delete(made.Files, path)
 		}
 	}

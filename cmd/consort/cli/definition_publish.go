@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -57,7 +56,7 @@ after 30 days. The files of drafts and versions count towards your storage quota
 // offerToWait lets a version wait until the user has answered, so that no job is without a site meanwhile.
 func (a *App) offerToWait(ctx context.Context, c *userapi.Client, b *definition.Bundle) (*userapi.Publication, error) {
 	p, err := c.PublishWhenAllowed(ctx, b)
-	if refusal, _ := errors.AsType[*userapi.Problem](err); refusal != nil && refusal.Status == http.StatusBadRequest {
+	if httpStatus(err) == http.StatusBadRequest {
 		return c.Publish(ctx, b, false) // the server may be too old
 	}
 	if err != nil || len(p.WaitsFor) == 0 {
@@ -185,8 +184,7 @@ func (a *App) setStatus(ctx context.Context, ref string, change userapi.Definiti
 		return err
 	}
 
-	name, _, _ := strings.Cut(ref, "@")
-	d, err := c.Definition(ctx, name)
+	d, err := c.Definition(ctx, nameOfRef(ref))
 	if err != nil {
 		return err
 	}

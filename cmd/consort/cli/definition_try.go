@@ -67,7 +67,7 @@ The exit status is 3 if the job would have failed, or if a test has not passed.`
 }
 
 func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
-	job := agent.TryJob{Values: map[string][]string{}, Log: a.Err}
+	job := agent.TryJob{Log: a.Err}
 	if a.quiet {
 		job.Log = io.Discard
 	}
@@ -94,9 +94,7 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, field := range s.Fields {
-		job.Values[field.Name] = append(job.Values[field.Name], field.Value)
-	}
+	job.Values = fieldValues(s.Fields)
 	for _, u := range s.Uploads {
 		content := io.NewSectionReader(u.Content, 0, u.Size)
 		job.Files = append(job.Files, agent.TryFile{Input: u.Input, Name: u.FileName, Content: content, Folder: u.IsFolder()})

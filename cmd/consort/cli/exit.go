@@ -66,8 +66,7 @@ func (a *App) reportError(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	var problem *userapi.Problem
-	if a.loggedInTo != "" && errors.As(err, &problem) && problem.Status == http.StatusUnauthorized {
+	if a.loggedInTo != "" && httpStatus(err) == http.StatusUnauthorized {
 		fmt.Fprintf(a.Err, "consort: your login at %s has expired or was revoked; run consort login\n", safeText(a.loggedInTo))
 		return exitAuth
 	}
@@ -98,6 +97,14 @@ func exitStatus(err error) int {
 		return exitUnreachable
 	}
 	return exitFailure
+}
+
+// httpStatus returns the status with which the server has refused a request, or 0 for any other error.
+func httpStatus(err error) int {
+	if problem, ok := errors.AsType[*userapi.Problem](err); ok {
+		return problem.Status
+	}
+	return 0
 }
 
 // codeForbidden is the server's error code when the user is known but not permitted.

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"consort/shared/study"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -143,7 +143,7 @@ func (a *App) selectJobs(
 	}
 
 	if f.dryRun {
-		a.notify("Without --dry-run, this would %s %s.", s.verb, countJobs(len(jobs)))
+		a.notify("Without --dry-run, this would %s %s.", s.verb, study.Count(len(jobs), "job"))
 		return nil, a.printJobs(jobs, f.query.Owner != "")
 	}
 	return jobs, a.announce(f, jobs, s)
@@ -160,18 +160,11 @@ func (a *App) announce(f *jobFilter, jobs []userapi.Summary, s jobSelection) err
 	if err := messages.printJobs(jobs, f.query.Owner != ""); err != nil {
 		return err
 	}
-	messages.notify("This will %s %s.", s.verb, countJobs(len(jobs)))
+	messages.notify("This will %s %s.", s.verb, study.Count(len(jobs), "job"))
 	if asks {
 		return a.confirm("Continue? [y/N] ")
 	}
 	return nil
-}
-
-func countJobs(n int) string {
-	if n == 1 {
-		return "1 job"
-	}
-	return fmt.Sprintf("%d jobs", n)
 }
 
 func (a *App) findJobs(ctx context.Context, c *userapi.Client, ids []string) (jobs []userapi.Summary, err error) {
@@ -212,18 +205,9 @@ func (f *jobFilter) find(cmd *cobra.Command, c *userapi.Client) ([]userapi.Summa
 func readJobs(
 	ctx context.Context, c *userapi.Client, q userapi.JobQuery, limit int,
 ) (jobs []userapi.Summary, more bool, err error) {
-	for jobs = []userapi.Summary{}; ; {
-		q.Limit = maxPage
-		if limit > 0 {
-			q.Limit = min(maxPage, limit-len(jobs))
-		}
+	return readPagedList(limit, func(cursor string, size int) ([]userapi.Summary, string, error) {
+		q.Cursor, q.Limit = cursor, size
 		page, err := c.Jobs(ctx, q)
-		if err != nil {
-			return nil, false, err
-		}
-		jobs, q.Cursor = append(jobs, page.Jobs...), page.Next
-		if page.Next == "" || limit > 0 && len(jobs) >= limit {
-			return jobs, page.Next != "", nil
-		}
-	}
+		return page.Jobs, page.Next, err
+	})
 }

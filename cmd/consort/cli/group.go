@@ -60,17 +60,10 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 	)
 	cmd := command(name+" NAME", short, long, example, argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-		var (
-			group userapi.SaveGroup
-			err   error
-		)
+		group := userapi.SaveGroup{Title: ifGiven(cmd, "title", title), Share: ifGiven(cmd, "share", share)}
 		group.MaxJobs, group.MaxBytes = f.given(cmd)
-		if cmd.Flags().Changed("title") {
-			group.Title = &title
-		}
-		if cmd.Flags().Changed("share") {
-			group.Share = &share
-		}
+
+		var err error
 		if create {
 			group.Name = args[0]
 			err = c.AddGroup(ctx, group)

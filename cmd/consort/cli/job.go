@@ -90,9 +90,6 @@ func (a *App) jobListCommand() *cobra.Command {
 	return cmd
 }
 
-// maxPage is the largest page that the server sends.
-const maxPage = 500
-
 // listJobs prints up to limit jobs; 0 is no limit. If there are more, it says so, unless the user chose the limit.
 func (a *App) listJobs(ctx context.Context, q userapi.JobQuery, limit int, limitChosen bool) error {
 	c, err := a.client()

@@ -40,13 +40,15 @@ func (l *limitFlags) add(flags *pflag.FlagSet) {
 
 // given returns the limits whose flags were given, nil for the others.
 func (l *limitFlags) given(cmd *cobra.Command) (jobs, bytes *int64) {
-	if cmd.Flags().Changed("max-jobs") {
-		jobs = &l.jobs.value
+	return ifGiven(cmd, "max-jobs", l.jobs.value), ifGiven(cmd, "max-size", l.size.value)
+}
+
+// ifGiven returns the value of a flag for a request, or nil if the user has not given the flag.
+func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
+	if !cmd.Flags().Changed(flag) {
+		return nil
 	}
-	if cmd.Flags().Changed("max-size") {
-		bytes = &l.size.value
-	}
-	return jobs, bytes
+	return &value
 }
 
 // limitFlag is a limit, or "none".

@@ -157,8 +157,7 @@ func (a *App) waitForLogin(ctx context.Context, server, token string) (string, e
 		if err == nil {
 			return account.Name, nil
 		}
-		var problem *userapi.Problem
-		refused := errors.As(err, &problem) && problem.Status == http.StatusUnauthorized
+		refused := httpStatus(err) == http.StatusUnauthorized
 		if !refused && !userapi.IsTemporary(err) {
 			return "", err
 		}
@@ -204,8 +203,7 @@ func (a *App) loginByPassword(ctx context.Context, server string, f loginFlags) 
 		Name: "consort on " + machineName(), Scope: f.scope,
 		Expires: time.Now().AddDate(0, 0, f.days).UTC().Truncate(time.Second),
 	})
-	var problem *userapi.Problem
-	if errors.As(err, &problem) && problem.Status == http.StatusUnauthorized {
+	if httpStatus(err) == http.StatusUnauthorized {
 		return nil, &statusError{status: exitAuth, message: "wrong user name or password", err: err}
 	}
 	if err != nil {
@@ -271,8 +269,7 @@ func (a *App) revoke(ctx context.Context, server, token string) error {
 	}
 	defer c.Close()
 	err = c.RevokeToken(ctx, userapi.ThisToken)
-	var problem *userapi.Problem
-	if errors.As(err, &problem) && problem.Status == http.StatusUnauthorized {
+	if httpStatus(err) == http.StatusUnauthorized {
 		return nil
 	}
 	return err

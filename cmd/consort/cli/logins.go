@@ -92,13 +92,18 @@ func (a *App) changeLogins(change func(*logins)) error {
 	if path == "" {
 		return fmt.Errorf("cannot store the login: %s is not set", a.system.homeVariable())
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("store the login: %w", err)
-	}
-	if err := atomicfile.Write(path, append(text, '\n'), 0o600); err != nil {
+	if err := writePrivateFile(path, append(text, '\n')); err != nil {
 		return fmt.Errorf("store the login: %w", err)
 	}
 	return nil
+}
+
+// writePrivateFile writes a file that only the user can read, and creates its directory.
+func writePrivateFile(path string, text []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Write(path, text, 0o600)
 }
 
 // readSecretFile reads a small file that only its owner may be able to read. Windows has no modes that would

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -230,9 +231,7 @@ func (a *App) export(cmd *cobra.Command, text, format string, s *exportScope, ex
 	if err != nil {
 		return err
 	}
-	for name, values := range extra {
-		parameters[name] = values
-	}
+	maps.Copy(parameters, extra)
 
 	download := func(w io.Writer) error { return a.writeDocument(ctx, c, parameters, w) }
 	write := download

@@ -29,10 +29,7 @@ func currentUse(ctx context.Context, c *userapi.Client, j *userapi.Job) *userapi
 // measure is empty.
 func resourceRows(j *userapi.Job, now *userapi.RunningUse) [][]string {
 	asked := j.Resources
-	var used userapi.Attempt
-	if len(j.Attempts) > 0 {
-		used = j.Attempts[len(j.Attempts)-1]
-	}
+	used := lastAttempt(j)
 
 	limit := "no limit"
 	if j.RunLimitSeconds > 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/study"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -35,12 +36,7 @@ func resultRows(results []userapi.Result) [][]string {
 	return rows
 }
 
-func countFiles(n int64) string {
-	if n == 1 {
-		return "1 file"
-	}
-	return fmt.Sprintf("%d files", n)
-}
+func countFiles(n int64) string { return study.Count(int(n), "file") }
 
 func (a *App) resultsListCommand() *cobra.Command {
 	cmd := command("ls ID", "List the results of a job",
@@ -73,6 +69,13 @@ type getFlags struct {
 	replace bool
 }
 
+func (f *getFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
+	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
+		"content")
+	must(cmd.MarkFlagDirname("dir"))
+}
+
 func (a *App) resultsGetCommand() *cobra.Command {
 	var f getFlags
 	cmd := command("get ID [RESULT...]", "Download the results of a job",
@@ -101,10 +104,7 @@ With filters, each job's results go into a subdirectory named after the job's id
 	cmd.RunE = a.connected(func(_ context.Context, c *userapi.Client, args []string) error {
 		return a.getResults(cmd, c, &f, args)
 	})
-	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
-	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
-		"content")
-	must(cmd.MarkFlagDirname("dir"))
+	f.add(cmd)
 	a.acceptFilters(cmd, &f.jobFilter)
 	return cmd
 }

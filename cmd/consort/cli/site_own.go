@@ -18,7 +18,6 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/remote"
-	"consort/shared/atomicfile"
 	"consort/shared/flagvalue"
 	"consort/shared/ids"
 	"consort/shared/shellword"
@@ -94,10 +93,7 @@ func (o *ownSite) saveNote() error {
 		note = []string{""}
 	}
 	text, _ := json.Marshal(note) // they are texts
-	if err := os.MkdirAll(filepath.Dir(o.noteFile(o.name)), 0o700); err != nil {
-		return err
-	}
-	return atomicfile.Write(o.noteFile(o.name), text, 0o600)
+	return writePrivateFile(o.noteFile(o.name), text)
 }
 
 // openShell uses ssh, unless target is empty or names a site of this account that was not connected from here by ssh.

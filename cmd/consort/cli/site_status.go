@@ -20,10 +20,7 @@ and each code's test outcome: passed, failed or differs. While a code's test fai
 sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs wait there.`,
 		"  consort site status\n  consort site status meudon -o json",
 		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			search, all := "", []userapi.SiteStatus{}
-			if len(args) > 0 {
-				search = args[0]
-			}
+			search, all := strings.Join(args, ""), []userapi.SiteStatus{}
 			for cursor := ""; ; {
 				list, err := c.SiteStatus(ctx, search, cursor)
 				if err != nil {

@@ -170,8 +170,7 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	a.warnAboutJob(&made)
 	a.warnDeprecated(ctx, c, &made)
 	a.reportReuse(ctx, c, &made, f.reuse)
-	name, _, _ = strings.Cut(s.Definition, "@")
-	return a.finishSubmit(ctx, c, userapi.Ref{Definition: name, ID: made.ID}, f, timeout)
+	return a.finishSubmit(ctx, c, userapi.Ref{Definition: nameOfRef(s.Definition), ID: made.ID}, f, timeout)
 }
 
 // addStored adds the values of --like to a submission, and the dependencies that a singleton job script needs.
@@ -341,29 +340,26 @@ func (a *App) finishSubmit(
 
 // explainSubmitError adds to the error of a submission what the user can do. hint is added if values were refused.
 func explainSubmitError(err error, s *userapi.Submission, hint string) error {
-	var (
-		unreachable *userapi.Unreachable
-		p           *userapi.Problem
-	)
+	p, _ := errors.AsType[*userapi.Problem](err)
 	switch {
 	case errors.Is(err, userapi.ErrInterrupted):
 		return adviseResuming(err)
-	case errors.As(err, &p) && p.Status == 404:
+	case userapi.IsNotFound(err):
 		return &advice{err, "List the available codes with: consort definition ls"}
-	case errors.As(err, &p) && lacksAfter(err):
+	case p != nil && lacksAfter(err):
 		return errNoAfter
-	case errors.As(err, &p) && refusedInputReference(p, s) != "":
+	case p != nil && refusedInputReference(p, s) != "":
 		return &advice{
 			errors.New("the server is too old to copy an input from an earlier job if that job also has a result " +
 				"with the same name"),
 			fmt.Sprintf("Ask its operator for an upgrade, or upload the file again: consort job submit --like JOB "+
 				"-f %s=@FILE", refusedInputReference(p, s)),
 		}
-	case errors.As(err, &p) && p.Status == 400 && ids.IsScript(s.Definition):
+	case p != nil && p.Status == 400 && ids.IsScript(s.Definition):
 		return err // only "consort run" can give a script other values
-	case errors.As(err, &p) && (p.Status == 400 || p.Code == "missing-parameters"):
+	case p != nil && (p.Status == 400 || p.Code == "missing-parameters"):
 		return &advice{err, "See its parameters and inputs with: consort definition show " + s.Definition + hint}
-	case errors.As(err, &unreachable), errors.Is(err, context.Canceled), p != nil && p.Status >= 500:
+	case mayHaveSucceeded(err):
 		if s.Key == "" || mayAwaitNamesakes(s) {
 			return &advice{err, "The job may or may not have been created. Before you submit it again, look for it " +
 				"with: consort job ls"}
@@ -372,6 +368,12 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 			" to find it or to create it; that never creates a second job."}
 	}
 	return err
+}
+
+// mayHaveSucceeded reports whether the server may have carried out a request that has failed.
+func mayHaveSucceeded(err error) bool {
+	_, isUnreachable := errors.AsType[*userapi.Unreachable](err)
+	return isUnreachable || errors.Is(err, context.Canceled) || httpStatus(err) >= 500
 }
 
 // missingAtSign returns a hint for each input that the server refused and that looks like the name of a file.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"consort/shared/flagvalue"
 	"consort/shared/script"
+	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
@@ -51,15 +53,11 @@ func (a *App) sweepListCommand() *cobra.Command {
 }
 
 func allSweeps(ctx context.Context, c *userapi.Client) ([]userapi.Sweep, error) {
-	all := []userapi.Sweep{}
-	for cursor := "0"; cursor != ""; {
-		page, err := c.Sweeps(ctx, cursor, maxPage)
-		if err != nil {
-			return nil, explainOldServer(err)
-		}
-		all, cursor = append(all, page.Sweeps...), page.Next
-	}
-	return all, nil
+	all, _, err := readPagedList(0, func(cursor string, size int) ([]userapi.Sweep, string, error) {
+		page, err := c.Sweeps(ctx, cmp.Or(cursor, "0"), size)
+		return page.Sweeps, page.Next, err
+	})
+	return all, explainOldServer(err)
 }
 
 func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) error {
@@ -120,12 +118,7 @@ func countsText(c userapi.SweepCounts) string {
 	return strings.Join(parts, ", ")
 }
 
-func countRows(n int) string {
-	if n == 1 {
-		return "1 row"
-	}
-	return fmt.Sprintf("%d rows", n)
-}
+func countRows(n int) string { return study.Count(n, "row") }
 
 func (a *App) sweepGetCommand() *cobra.Command {
 	return a.sweepAction("get NAME", "Show a sweep",

@@ -24,11 +24,8 @@ func addLimitFlags(cmd *cobra.Command) {
 // readLimitFlags leaves out the limits that the user has not given.
 func readLimitFlags(cmd *cobra.Command) userapi.SweepLimits {
 	read := func(name string) *int {
-		if !cmd.Flags().Changed(name) {
-			return nil
-		}
 		n, _ := strconv.Atoi(cmd.Flags().Lookup(name).Value.String()) // the flag has checked it
-		return &n
+		return ifGiven(cmd, name, n)
 	}
 	return userapi.SweepLimits{Parallel: read("parallel"), MaxFailures: read("max-failures")}
 }

@@ -144,10 +144,7 @@ continue, or to add the rows that have completed since.`,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
 			return a.getSweepResults(ctx, c, args[0], args[1:], where, &f)
 		})
-	get.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
-	get.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
-		"content")
-	must(get.MarkFlagDirname("dir"))
+	f.add(get)
 	addWhereFlag(get, &where)
 	return commandGroup("results", "Download the results of a sweep",
 		"Download the files that the rows of a sweep have produced.", get)

@@ -135,15 +135,13 @@ func (a *App) submitSweep(cmd *cobra.Command, c *userapi.Client, code string, f 
 }
 
 func explainSweepError(err error, code string) error {
-	var unreachable *userapi.Unreachable
-	p, _ := errors.AsType[*userapi.Problem](err)
-	switch {
-	case errors.As(err, &unreachable), errors.Is(err, context.Canceled), p != nil && p.Status >= 500:
+	switch status := httpStatus(err); {
+	case mayHaveSucceeded(err):
 		return &advice{err, "The sweep may or may not have been created. Run the same command again: it does only " +
 			"what is missing."}
-	case p != nil && lacksAfter(err):
+	case status != 0 && lacksAfter(err):
 		return errNoAfter
-	case p != nil && p.Status == 400:
+	case status == 400:
 		return &advice{err, "Nothing was started. See the parameters and inputs with: consort definition show " + code}
 	}
 	return explainOldServer(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -122,7 +121,7 @@ func (p *sweepProgress) show(s *userapi.Sweep, outage error) {
 	if parts = append(parts, s.Reason); outage != nil {
 		parts = append(parts, outage.Error()+"; retrying")
 	}
-	line := safeLine(strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "  "))
+	line := progressLine(parts)
 
 	switch {
 	case p.app.quiet || line == p.shown:

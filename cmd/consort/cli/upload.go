@@ -57,19 +57,18 @@ func (a *App) sendUpload(ctx context.Context, c *userapi.Client, args []string) 
 }
 
 func (a *App) listUploads(ctx context.Context, c *userapi.Client, _ []string) error {
-	all := userapi.UploadList{Uploads: []userapi.ResumableUpload{}}
-	for cursor, more := "", true; more; more = cursor != "" {
+	uploads, _, err := readPagedList(0, func(cursor string, _ int) ([]userapi.ResumableUpload, string, error) {
 		page, err := c.Uploads(ctx, cursor)
-		if err != nil {
-			return err
-		}
-		all.Uploads, cursor = append(all.Uploads, page.Uploads...), page.Next
+		return page.Uploads, page.Next, err
+	})
+	if err != nil {
+		return err
 	}
 	if a.output == jsonFormat {
-		return a.printJSON(all)
+		return a.printJSON(userapi.UploadList{Uploads: uploads})
 	}
 	var rows [][]string
-	for _, u := range all.Uploads {
+	for _, u := range uploads {
 		rows = append(rows, []string{u.ID, u.State, bytesText(u.Offset), bytesText(u.Size), timeText(u.Expires), u.FileName})
 		if u.Problem != "" {
 			a.notify("Upload %s: %s.", u.ID, u.Problem)

@@ -96,36 +96,26 @@ func (f *userFlags) add(flags *pflag.FlagSet) {
 
 // change returns the fields whose flags were given.
 func (f *userFlags) change(cmd *cobra.Command) userapi.SaveUser {
-	var change userapi.SaveUser
-	given := cmd.Flags().Changed
-	if given("full-name") {
-		change.FullName = &f.fullName
-	}
-	if given("email") {
-		change.Email = &f.email
-	}
-	if given("role") {
-		change.Roles = withoutEmpty(f.roles)
-	}
-	if given("group") {
-		change.Groups = withoutEmpty(f.groups)
-	}
-	if given("disabled") {
-		change.Disabled = &f.disabled
+	change := userapi.SaveUser{
+		FullName: ifGiven(cmd, "full-name", f.fullName),
+		Email:    ifGiven(cmd, "email", f.email),
+		Roles:    ifGiven(cmd, "role", withoutEmpty(f.roles)),
+		Groups:   ifGiven(cmd, "group", withoutEmpty(f.groups)),
+		Disabled: ifGiven(cmd, "disabled", f.disabled),
 	}
 	change.MaxJobs, change.MaxBytes = f.limitFlags.given(cmd)
 	return change
 }
 
 // withoutEmpty removes empty values, so that --role "" means no role.
-func withoutEmpty(values []string) *[]string {
+func withoutEmpty(values []string) []string {
 	kept := []string{}
 	for _, v := range values {
 		if v != "" {
 			kept = append(kept, v)
 		}
 	}
-	return &kept
+	return kept
 }
 
 func (a *App) userAddCommand() *cobra.Command {

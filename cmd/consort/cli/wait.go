@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -283,16 +284,13 @@ func (p *progress) line() string {
 		parts = append(parts, p.outage.Error()+"; retrying")
 	}
 
-	var line strings.Builder
-	for _, part := range parts {
-		if part != "" {
-			if line.Len() > 0 {
-				line.WriteString("  ")
-			}
-			line.WriteString(part)
-		}
-	}
-	return safeLine(line.String())
+	return progressLine(parts)
+}
+
+// progressLine joins the parts that are not empty.
+func progressLine(parts []string) string {
+	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
+	return safeLine(strings.Join(parts, "  "))
 }
 
 // elapsed returns how long the job has run; before it runs, how long ago it was created.
