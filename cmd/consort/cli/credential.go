@@ -25,22 +25,20 @@ with one of its prefixes. The code does not receive it, but the administrators o
 		a.credentialListCommand(), a.credentialAddCommand(), a.credentialRenewCommand(), a.credentialSetCommand(),
 		a.credentialRemoveCommand())
 	cmd.Aliases = []string{"credentials"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
 func (a *App) credentialListCommand() *cobra.Command {
-	cmd := command("ls", "List your credentials", `List your credentials, without their secrets.`,
+	return listCommand("List your credentials", `List your credentials, without their secrets.`,
 		"  consort credential ls",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Credentials(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Credentials)
-			}
-			rows := make([][]string, len(list.Credentials))
-			for i, c := range list.Credentials {
+			heading := []string{"NAME", "KIND", "SITES", "STORED (UTC)", "EXPIRES (UTC)", "PREFIXES"}
+			return printList(a, list.Credentials, heading, func(c userapi.Credential) []string {
 				expires, prefixes := timeText(c.Expires), strings.Join(c.Prefixes, " ")
 				if c.Expired {
 					expires += " (expired)"
@@ -53,12 +51,9 @@ func (a *App) credentialListCommand() *cobra.Command {
 				} else if c.RequesterPays {
 					prefixes += " (requester pays)"
 				}
-				rows[i] = []string{c.Name, c.Kind, strings.Join(c.Sites, ","), timeText(c.Stored), expires, prefixes}
-			}
-			return a.printTable([]string{"NAME", "KIND", "SITES", "STORED (UTC)", "EXPIRES (UTC)", "PREFIXES"}, rows)
+				return []string{c.Name, c.Kind, strings.Join(c.Sites, ","), timeText(c.Stored), expires, prefixes}
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) credentialAddCommand() *cobra.Command {
@@ -100,7 +95,6 @@ A job that needs a credential runs only at the sites named with --site. Their ad
 	cmd.Flags().BoolVar(&r.RequesterPays, "requester-pays", false, "agree to pay for the downloads, if the S3 "+
 		`bucket is a "requester pays" bucket`)
 	secret.addTo(cmd)
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
@@ -119,7 +113,6 @@ credential are queued again.`,
 		return a.printSavedCredential(c.ChangeCredential(ctx, args[0], userapi.ChangeCredential{CredentialSecret: next}))
 	})
 	secret.addTo(cmd)
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
@@ -136,24 +129,15 @@ func (a *App) credentialSetCommand() *cobra.Command {
 		return a.printSavedCredential(c.ChangeCredential(ctx, args[0], r))
 	})
 	cmd.Flags().StringSliceVar(&r.Sites, "site", nil, "`site` that may receive the credential; repeatable")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
 func (a *App) credentialRemoveCommand() *cobra.Command {
-	cmd := command("rm NAME", "Remove a credential",
+	return command("rm NAME", "Remove a credential",
 		`Remove a credential. No site gets it from now on. The password or token itself stays valid until you revoke it at
 the archive.`,
 		"  consort credential rm eso",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.DeleteCredential(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("Credential %s is removed.", args[0])
-			return nil
-		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).DeleteCredential, "Credential %s is removed."))
 }
 
 func (a *App) printSavedCredential(saved *userapi.SavedCredential, err error) error {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -34,17 +35,12 @@ func (a *App) definitionCommand() *cobra.Command {
 }
 
 func (a *App) definitionListCommand() *cobra.Command {
-	cmd := command("ls", "List the codes that can be run",
+	return listCommand("List the codes that can be run",
 		`List the published job definitions, each with its newest version. If the server could not publish a definition,
 operators see the reason on standard error.`,
 		"  consort definition ls\n  consort definition ls -o json",
-		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			list, err := c.Definitions(cmd.Context())
+		a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
+			list, err := c.Definitions(ctx)
 			if err != nil {
 				return err
 			}
@@ -67,9 +63,7 @@ operators see the reason on standard error.`,
 				}
 			}
 			return nil
-		})
-	cmd.Aliases = []string{"list"}
-	return cmd
+		}))
 }
 
 func (a *App) definitionShowCommand() *cobra.Command {
@@ -81,13 +75,8 @@ With --files, write all its files into a directory.`,
 		`  consort definition show periodogram
   consort definition show periodogram@1.3.1 --source > definition.toml
   consort definition show periodogram --files periodogram`,
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			d, err := c.Definition(cmd.Context(), withoutDirectory(args[0]))
+		argumentCount(1, 1), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			d, err := c.Definition(ctx, withoutDirectory(args[0]))
 			if userapi.IsNotFound(err) {
 				return &advice{err, "List the available codes with: consort definition ls"}
 			}
@@ -99,7 +88,7 @@ With --files, write all its files into a directory.`,
 				if present, _ := os.ReadDir(files); len(present) > 0 { // a code could add .profile to a home folder
 					return fmt.Errorf("the directory %s is not empty, so nothing was written; choose a new directory", files)
 				}
-				bundle, err := c.Bundle(cmd.Context(), d)
+				bundle, err := c.Bundle(ctx, d)
 				if err != nil {
 					return err
 				}
@@ -110,7 +99,7 @@ With --files, write all its files into a directory.`,
 				return a.printJSON(d)
 			}
 			return a.printDefinition(d)
-		})
+		}))
 	cmd.Flags().BoolVar(&source, "source", false, "print definition.toml instead")
 	cmd.Flags().StringVar(&files, "files", "", "write the code's files into this `directory` instead")
 	cmd.MarkFlagsMutuallyExclusive("source", "files")
@@ -316,26 +305,21 @@ func (a *App) printLinted(all []lintResult) error {
 	if a.output == jsonFormat {
 		return a.printJSON(all)
 	}
+	var text strings.Builder
 	for _, l := range all {
 		for _, e := range l.Errors {
-			if _, err := fmt.Fprintln(a.Out, safeText(e.text)); err != nil {
-				return err
-			}
+			fmt.Fprintln(&text, safeText(e.text))
 		}
 		if len(l.Errors) > 0 {
 			continue
 		}
-		_, err := fmt.Fprintf(a.Out, "%s: %s %s is correct, digest %s\n", safeLine(l.Path), l.Name, l.Version, l.Digest)
-		if err != nil {
-			return err
-		}
+		fmt.Fprintf(&text, "%s: %s %s is correct, digest %s\n", safeLine(l.Path), l.Name, l.Version, l.Digest)
 		for _, w := range l.Warnings {
-			if _, err := fmt.Fprintf(a.Out, "%s: warning: %s\n", safeLine(l.Path), w); err != nil {
-				return err
-			}
+			fmt.Fprintf(&text, "%s: warning: %s\n", safeLine(l.Path), w)
 		}
 	}
-	return nil
+	_, err := io.WriteString(a.Out, text.String())
+	return err
 }
 
 // lint checks the definition at a path that the user gave: a folder, or the definition.toml in it.

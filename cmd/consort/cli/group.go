@@ -23,29 +23,24 @@ is not logged in.`,
 		a.groupListCommand(), a.groupSaveCommand("add", true), a.groupSaveCommand("set", false),
 		a.groupRemoveCommand())
 	cmd.Aliases = []string{"groups"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
 func (a *App) groupListCommand() *cobra.Command {
-	cmd := command("ls", "List the groups", `List the groups with their shares and limits.`,
+	return listCommand("List the groups", `List the groups with their shares and limits.`,
 		"  consort group ls\n  consort group ls -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Groups(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Groups)
-			}
-			rows := make([][]string, len(list.Groups))
-			for i, g := range list.Groups {
+			heading := []string{"NAME", "SHARE", "MAX JOBS", "MAX SIZE", "TITLE"}
+			return printList(a, list.Groups, heading, func(g userapi.Group) []string {
 				jobs, size := limitTexts(g.MaxJobs, g.MaxBytes)
-				rows[i] = []string{g.Name, strconv.Itoa(g.Share), jobs, size, g.Title}
-			}
-			return a.printTable([]string{"NAME", "SHARE", "MAX JOBS", "MAX SIZE", "TITLE"}, rows)
+				return []string{g.Name, strconv.Itoa(g.Share), jobs, size, g.Title}
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 // groupSaveCommand returns the command that creates a group, or the one that changes it.
@@ -65,17 +60,10 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 	)
 	cmd := command(name+" NAME", short, long, example, argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-		var (
-			group userapi.SaveGroup
-			err   error
-		)
+		group := userapi.SaveGroup{Title: ifGiven(cmd, "title", title), Share: ifGiven(cmd, "share", share)}
 		group.MaxJobs, group.MaxBytes = f.given(cmd)
-		if cmd.Flags().Changed("title") {
-			group.Title = &title
-		}
-		if cmd.Flags().Changed("share") {
-			group.Share = &share
-		}
+
+		var err error
 		if create {
 			group.Name = args[0]
 			err = c.AddGroup(ctx, group)
@@ -93,12 +81,11 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 		"the group's `share` of all sites' cores when several groups have waiting jobs: a weight from 1 to 1000, "+
 			"relative to the other groups")
 	f.add(cmd.Flags())
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
 func (a *App) groupRemoveCommand() *cobra.Command {
-	cmd := command("rm NAME", "Delete a group",
+	return command("rm NAME", "Delete a group",
 		`Delete a group. Its members keep their accounts, but the group's limits stop applying to them. A group cannot be deleted
 while an access rule names it. Only operators can do this.`,
 		"  consort group rm radio",
@@ -117,8 +104,6 @@ while an access rule names it. Only operators can do this.`,
 			a.notify("Group %s is deleted. %s", args[0], members)
 			return nil
 		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) accessCommand() *cobra.Command {
@@ -129,26 +114,20 @@ groups. Other users do not see such a definition, and their jobs do not run at s
 }
 
 func (a *App) accessListCommand() *cobra.Command {
-	cmd := command("ls", "List the access rules", `List the definitions and sites that only some users may use,
+	return listCommand("List the access rules", `List the definitions and sites that only some users may use,
 and the sites that have access to drafts and restricted codes.`,
 		"  consort access ls\n  consort access ls -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.AccessRules(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Rules)
-			}
-			rows := make([][]string, len(list.Rules))
-			for i, r := range list.Rules {
-				rows[i] = []string{r.Kind, r.Name, strings.Join(r.Users, ", "), strings.Join(r.Groups, ", "),
+			heading := []string{"KIND", "NAME", "USERS", "GROUPS", "SITES"}
+			return printList(a, list.Rules, heading, func(r userapi.Access) []string {
+				return []string{r.Kind, r.Name, strings.Join(r.Users, ", "), strings.Join(r.Groups, ", "),
 					strings.Join(r.Sites, ", ")}
-			}
-			return a.printTable([]string{"KIND", "NAME", "USERS", "GROUPS", "SITES"}, rows)
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) accessSetCommand() *cobra.Command {

@@ -19,12 +19,14 @@ import (
 const maxLineage = 200
 
 func (a *App) provCommand() *cobra.Command {
-	return commandGroup("prov", "See where results come from and what was made from them",
+	cmd := commandGroup("prov", "See where results come from and what was made from them",
 		`Work with the provenance of jobs and results: see where a result comes from and what was made from it, export this as a
 document or a graph, compare jobs, check their records, and run them again.`,
 		a.provShowCommand(), a.provLineageCommand(), a.provGraphCommand(), a.provExportCommand(), a.provDiffCommand(),
 		a.provFootprintCommand(), a.provCiteCommand(), a.provKeepCommand(),
 		a.provVerifyCommand(), a.provRerunCommand(), a.provRetractCommand())
+	completeArguments(cmd, a.completeJobs())
+	return cmd
 }
 
 func (a *App) provShowCommand() *cobra.Command {
@@ -65,16 +67,13 @@ With --format json or n, print the provenance document of this one job instead, 
 			if err != nil {
 				return err
 			}
-			out, closeOut := a.rawOutput()
-			_, err = out.Write(doc)
-			return errors.Join(err, closeOut())
+			return a.printRaw(string(doc))
 		})
 	flags := cmd.Flags()
 	flags.StringVar(&format, "format", "tree", "tree, json (PROV-JSON) or n (PROV-N)")
 	flags.StringVar(&result, "result", "", "`id` of the result, or ID/PATH for a file of a collection")
 	flags.BoolVar(&ascii, "ascii", false, "draw the tree with ASCII characters (default if the locale is not UTF-8)")
 	must(cmd.RegisterFlagCompletionFunc("format", fixedWords("tree", "json", "n")))
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -220,11 +219,6 @@ func parseGraph(doc []byte) (*prov.Graph, error) {
 
 // hasUnicodeLocale reports whether the locale's character set is UTF-8.
 func (a *App) hasUnicodeLocale() bool {
-	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
-		if locale := a.Getenv(name); locale != "" {
-			locale = strings.ToLower(locale)
-			return strings.Contains(locale, "utf-8") || strings.Contains(locale, "utf8")
-		}
-	}
-	return false
+	locale := strings.ToLower(cmp.Or(a.Getenv("LC_ALL"), a.Getenv("LC_CTYPE"), a.Getenv("LANG")))
+	return strings.Contains(locale, "utf-8") || strings.Contains(locale, "utf8")
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -55,7 +54,6 @@ paper that a code asks you to cite, only the DOI or bibcode is printed; look up 
 			return a.printCitation(s, args[0], bibtex)
 		}))
 	cmd.Flags().BoolVar(&bibtex, "bibtex", false, "print BibTeX entries")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -76,8 +74,7 @@ func (a *App) printCitation(s *userapi.Study, named string, bibtex bool) error {
 	} else if note := study.SoftwareNote(s); note != "" {
 		a.notify("%s", note)
 	}
-	_, err := io.WriteString(a.Out, safeText(text))
-	return err
+	return a.printText(text)
 }
 
 func (a *App) provKeepCommand() *cobra.Command {
@@ -114,6 +111,5 @@ allow. The command prints how much of your quota they use. It never makes files 
 		}))
 	cmd.Flags().Var(flagvalue.Whole(&days, 365), "days", "`number` of days from now")
 	cmd.Flags().BoolVar(&k.DryRun, "dry-run", false, "change nothing; only show how much storage the files use")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }

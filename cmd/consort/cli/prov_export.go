@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -128,7 +129,6 @@ JOB.svg in the working directory. Its path is printed on standard output.`,
 		})
 	s.flags(cmd)
 	cmd.Flags().BoolVar(&attributes, "attributes", false, "show the attributes of the nodes")
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -202,7 +202,6 @@ including private ones. To publish a crate, use "consort crate".`,
 		"include the inputs too")
 	crate.addFlags(cmd)
 	must(cmd.RegisterFlagCompletionFunc("format", fixedWords(formatNames()...)))
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -232,9 +231,7 @@ func (a *App) export(cmd *cobra.Command, text, format string, s *exportScope, ex
 	if err != nil {
 		return err
 	}
-	for name, values := range extra {
-		parameters[name] = values
-	}
+	maps.Copy(parameters, extra)
 
 	download := func(w io.Writer) error { return a.writeDocument(ctx, c, parameters, w) }
 	write := download
@@ -253,11 +250,7 @@ func (a *App) saveDocument(name, form string, replace bool, write func(io.Writer
 	if err := writeDocumentFile(name, replace, write); err != nil {
 		return err
 	}
-	if a.output == jsonFormat {
-		return a.printJSON(map[string]string{"path": name, "format": form})
-	}
-	_, err := fmt.Fprintln(a.Out, name)
-	return err
+	return a.printJSONOrLine(map[string]string{"path": name, "format": form}, name)
 }
 
 // fileNameFor returns the name for a document without --to, from the job, the job and its result, or the file on disk.

@@ -43,7 +43,6 @@ for "consort job wait".`,
 	flags.BoolVarP(&f.wait, "wait", "w", false, "wait until the job has ended, and compare the outputs")
 	flags.StringVar(&f.timeout, "timeout", "", "with --wait: stop waiting after this `time`, such as 10m")
 	addSettingFlags(cmd)
-	cmd.ValidArgsFunction = a.completeJobs()
 	return cmd
 }
 
@@ -91,7 +90,7 @@ func (a *App) rerun(cmd *cobra.Command, text string, f *rerunFlags) error {
 	a.warnAboutJob(&made)
 	again := userapi.Ref{Definition: job.Definition, ID: made.ID}
 	if a.output != jsonFormat || !f.wait {
-		if _, err := fmt.Fprintln(a.Out, again.ID); err != nil {
+		if err := a.printLine(again.ID); err != nil {
 			return err
 		}
 	}

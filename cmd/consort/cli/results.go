@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/study"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -35,24 +36,14 @@ func resultRows(results []userapi.Result) [][]string {
 	return rows
 }
 
-func countFiles(n int64) string {
-	if n == 1 {
-		return "1 file"
-	}
-	return fmt.Sprintf("%d files", n)
-}
+func countFiles(n int64) string { return study.Count(int(n), "file") }
 
 func (a *App) resultsListCommand() *cobra.Command {
 	cmd := command("ls ID", "List the results of a job",
 		`List the results of a job; the main one comes first.`,
 		"  consort job results ls j01ke5nz",
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			job, err := a.findJob(cmd.Context(), c, args[0])
+		argumentCount(1, 1), a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+			job, err := a.findJob(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
@@ -66,7 +57,7 @@ func (a *App) resultsListCommand() *cobra.Command {
 				return nil
 			}
 			return a.printTable(resultHeading, resultRows(job.Results))
-		})
+		}))
 	cmd.Aliases = []string{"list"}
 	return cmd
 }
@@ -76,6 +67,13 @@ type getFlags struct {
 	jobFilter
 	dir     string
 	replace bool
+}
+
+func (f *getFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
+	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
+		"content")
+	must(cmd.MarkFlagDirname("dir"))
 }
 
 func (a *App) resultsGetCommand() *cobra.Command {
@@ -102,21 +100,16 @@ With filters, each job's results go into a subdirectory named after the job's id
 				return nil
 			}
 			return f.idsOrFilters(cmd, args)
-		}, func(cmd *cobra.Command, args []string) error { return a.getResults(cmd, &f, args) })
-	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`directory` to write to; created if it does not exist")
-	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and directories that have different "+
-		"content")
-	must(cmd.MarkFlagDirname("dir"))
+		}, nil)
+	cmd.RunE = a.connected(func(_ context.Context, c *userapi.Client, args []string) error {
+		return a.getResults(cmd, c, &f, args)
+	})
+	f.add(cmd)
 	a.acceptFilters(cmd, &f.jobFilter)
 	return cmd
 }
 
-func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error {
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func (a *App) getResults(cmd *cobra.Command, c *userapi.Client, f *getFlags, names []string) error {
 	var ids []string
 	if !f.isSet() {
 		ids, names = names[:1], names[1:]

@@ -18,7 +18,6 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/remote"
-	"consort/shared/atomicfile"
 	"consort/shared/flagvalue"
 	"consort/shared/ids"
 	"consort/shared/shellword"
@@ -45,21 +44,19 @@ type ownSite struct {
 
 // ownSiteCommand makes such a command, whose first argument is a site or a destination.
 func (a *App) ownSiteCommand(o *ownSite, cmd *cobra.Command, run func(context.Context, []string) error) *cobra.Command {
-	o.App, o.cmd, cmd.ValidArgsFunction = a, cmd, cobra.NoFileCompletions
+	o.App, o.cmd = a, cmd
 	cmd.Flags().StringArrayVar(&o.sshOptions, "ssh", nil, "extra ssh `option`, such as --ssh=-p2222; repeatable")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if o.c, err = a.client(); err != nil {
+	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
+		o.c = c
+		if err := o.readServer(ctx); err != nil {
 			return err
 		}
-		defer o.c.Close()
-		if err := o.readServer(cmd.Context()); err != nil {
-			return err
-		}
-		if err = run(cmd.Context(), args); o.shell != nil {
+		err := run(ctx, args)
+		if o.shell != nil {
 			o.shell.Close()
 		}
 		return err
-	}
+	})
 	return cmd
 }
 
@@ -96,10 +93,7 @@ func (o *ownSite) saveNote() error {
 		note = []string{""}
 	}
 	text, _ := json.Marshal(note) // they are texts
-	if err := os.MkdirAll(filepath.Dir(o.noteFile(o.name)), 0o700); err != nil {
-		return err
-	}
-	return atomicfile.Write(o.noteFile(o.name), text, 0o600)
+	return writePrivateFile(o.noteFile(o.name), text)
 }
 
 // openShell uses ssh, unless target is empty or names a site of this account that was not connected from here by ssh.

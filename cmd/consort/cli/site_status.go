@@ -14,16 +14,13 @@ import (
 )
 
 func (a *App) siteStatusCommand() *cobra.Command {
-	cmd := command("status [SEARCH]", "Show which sites take jobs, and which code works where",
+	return command("status [SEARCH]", "Show which sites take jobs, and which code works where",
 		`Show the sites that you may use, or those whose name, title or tag contains SEARCH: their state, their planned downtimes,
 and each code's test outcome: passed, failed or differs. While a code's test fails at a site, that code's jobs go to other
 sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs wait there.`,
 		"  consort site status\n  consort site status meudon -o json",
 		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			search, all := "", []userapi.SiteStatus{}
-			if len(args) > 0 {
-				search = args[0]
-			}
+			search, all := strings.Join(args, ""), []userapi.SiteStatus{}
 			for cursor := ""; ; {
 				list, err := c.SiteStatus(ctx, search, cursor)
 				if err != nil {
@@ -40,8 +37,6 @@ sites. BATCH QUEUE shows whether the cluster is free or busy, and how long jobs 
 			}
 			return a.printSiteStatus(all)
 		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
@@ -103,19 +98,12 @@ func downtimeText(d userapi.Downtime) string {
 }
 
 func (a *App) siteTestCommand() *cobra.Command {
-	cmd := command("test NAME", "Run the tests of all codes at a site again",
+	return command("test NAME", "Run the tests of all codes at a site again",
 		`Run the tests of all codes at a site again, for example after a repair. "consort site status" shows the outcomes.
 Operators and the administrators of the site can do this.`,
 		"  consort site test meudon",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.RunTests(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("The site %s runs its tests again. See: consort site status %[1]s", args[0])
-			return nil
-		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).RunTests,
+			"The site %s runs its tests again. See: consort site status %[1]s"))
 }
 
 func (a *App) siteDowntimeCommand() *cobra.Command {
@@ -163,7 +151,6 @@ the site's administrators can do this.`,
 	flags.StringVar(&end, "end", "", "end `time`, or the downtime's length, such as 12h")
 	flags.StringVar(&reason, "reason", "", "`text` that users will see")
 	flags.BoolVar(&cancel, "cancel", false, "remove the downtime; if the site has several, --start chooses it")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 

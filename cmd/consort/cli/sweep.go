@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"consort/shared/flagvalue"
 	"consort/shared/script"
+	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
@@ -28,9 +30,7 @@ NAME is one of your sweeps. For a sweep that somebody shares with you, write OWN
 }
 
 // sweepAction makes a command whose first argument is the name of a sweep. most is the greatest number of arguments.
-func (a *App) sweepAction(
-	use, short, long, example string, most int, run func(ctx context.Context, c *userapi.Client, args []string) error,
-) *cobra.Command {
+func (a *App) sweepAction(use, short, long, example string, most int, run clientFunc) *cobra.Command {
 	cmd := command(use, short, long, example, argumentCount(1, most), a.withClient(run))
 	cmd.ValidArgsFunction = a.completeFromServer(func(ctx context.Context, c *userapi.Client) ([]cobra.Completion, error) {
 		list, err := c.Sweeps(ctx, "", maxPage)
@@ -45,24 +45,19 @@ func (a *App) sweepAction(
 
 func (a *App) sweepListCommand() *cobra.Command {
 	var code string
-	cmd := command("ls", "List sweeps", "List your sweeps and those that others share with you, the newest first.",
-		"  consort sweep ls\n  consort sweep ls --definition fit.py -o json", argumentCount(0, 0),
+	cmd := listCommand("List sweeps", "List your sweeps and those that others share with you, the newest first.",
+		"  consort sweep ls\n  consort sweep ls --definition fit.py -o json",
 		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error { return a.listSweeps(ctx, c, code) }))
 	cmd.Flags().StringVar(&code, "definition", "", "only sweeps of this code or script, `NAME[@VERSION]`")
-	cmd.Aliases = []string{"list"}
 	return cmd
 }
 
 func allSweeps(ctx context.Context, c *userapi.Client) ([]userapi.Sweep, error) {
-	all := []userapi.Sweep{}
-	for cursor := "0"; cursor != ""; {
-		page, err := c.Sweeps(ctx, cursor, maxPage)
-		if err != nil {
-			return nil, explainOldServer(err)
-		}
-		all, cursor = append(all, page.Sweeps...), page.Next
-	}
-	return all, nil
+	all, _, err := readPagedList(0, func(cursor string, size int) ([]userapi.Sweep, string, error) {
+		page, err := c.Sweeps(ctx, cmp.Or(cursor, "0"), size)
+		return page.Sweeps, page.Next, err
+	})
+	return all, explainOldServer(err)
 }
 
 func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) error {
@@ -123,12 +118,7 @@ func countsText(c userapi.SweepCounts) string {
 	return strings.Join(parts, ", ")
 }
 
-func countRows(n int) string {
-	if n == 1 {
-		return "1 row"
-	}
-	return fmt.Sprintf("%d rows", n)
-}
+func countRows(n int) string { return study.Count(n, "row") }
 
 func (a *App) sweepGetCommand() *cobra.Command {
 	return a.sweepAction("get NAME", "Show a sweep",

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -26,65 +25,36 @@ Only operators can list and change users. Users are never deleted, because their
 		a.userDisconnectCommand(), a.userWebhookCommand(), a.userAlertsCommand())
 	cmd.AddCommand(a.removalCommand("user", "ada"))
 	cmd.Aliases = []string{"users"}
+	completeArguments(cmd, cobra.NoFileCompletions)
 	return cmd
 }
 
-// withClient returns a function for a command that calls the server. If the right is missing, the error advises to
-// ask an operator, or to use another token.
-func (a *App) withClient(run func(ctx context.Context, c *userapi.Client, args []string) error) runFunc {
-	return func(cmd *cobra.Command, args []string) error {
-		c, err := a.client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return adviseOperator(run(cmd.Context(), c, args))
-	}
-}
-
 func (a *App) userListCommand() *cobra.Command {
-	cmd := command("ls", "List the users", `List the users with their roles, groups and limits.`,
+	return listCommand("List the users", `List the users with their roles, groups and limits.`,
 		"  consort user ls\n  consort user ls -o json",
-		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
+		a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			list, err := c.Accounts(ctx)
 			if err != nil {
 				return err
 			}
-			if a.output == jsonFormat {
-				return a.printJSON(list.Users)
-			}
-			rows := make([][]string, len(list.Users))
-			for i, u := range list.Users {
+			heading := []string{"NAME", "STATE", "ROLES", "GROUPS", "MAX JOBS", "MAX SIZE", "FULL NAME"}
+			return printList(a, list.Users, heading, func(u userapi.User) []string {
 				state := "active"
 				if u.Disabled {
 					state = "disabled"
 				}
 				jobs, size := limitTexts(u.MaxJobs, u.MaxBytes)
-				rows[i] = []string{u.Name, state, strings.Join(u.Roles, ", "), strings.Join(u.Groups, ", "), jobs, size,
+				return []string{u.Name, state, strings.Join(u.Roles, ", "), strings.Join(u.Groups, ", "), jobs, size,
 					u.FullName}
-			}
-			return a.printTable([]string{"NAME", "STATE", "ROLES", "GROUPS", "MAX JOBS", "MAX SIZE", "FULL NAME"}, rows)
+			})
 		}))
-	cmd.Aliases = []string{"list"}
-	return cmd
 }
 
 func (a *App) userShowCommand() *cobra.Command {
-	cmd := command("show [NAME]", "Show your account and its usage",
+	return command("show [NAME]", "Show your account and its usage",
 		`Show your roles and groups, and how much of your limits your jobs use. Operators can show other users.`,
 		"  consort user show\n  consort user show ada -o json",
-		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			account, err := c.Account(ctx, strings.Join(args, ""))
-			if err != nil {
-				return err
-			}
-			if a.output == jsonFormat {
-				return a.printJSON(account)
-			}
-			return a.printAccount(account)
-		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
+		argumentCount(0, 1), operate(a, (*userapi.Client).Account, a.printAccount))
 }
 
 func (a *App) printAccount(account *userapi.Account) error {
@@ -126,36 +96,26 @@ func (f *userFlags) add(flags *pflag.FlagSet) {
 
 // change returns the fields whose flags were given.
 func (f *userFlags) change(cmd *cobra.Command) userapi.SaveUser {
-	var change userapi.SaveUser
-	given := cmd.Flags().Changed
-	if given("full-name") {
-		change.FullName = &f.fullName
-	}
-	if given("email") {
-		change.Email = &f.email
-	}
-	if given("role") {
-		change.Roles = withoutEmpty(f.roles)
-	}
-	if given("group") {
-		change.Groups = withoutEmpty(f.groups)
-	}
-	if given("disabled") {
-		change.Disabled = &f.disabled
+	change := userapi.SaveUser{
+		FullName: ifGiven(cmd, "full-name", f.fullName),
+		Email:    ifGiven(cmd, "email", f.email),
+		Roles:    ifGiven(cmd, "role", withoutEmpty(f.roles)),
+		Groups:   ifGiven(cmd, "group", withoutEmpty(f.groups)),
+		Disabled: ifGiven(cmd, "disabled", f.disabled),
 	}
 	change.MaxJobs, change.MaxBytes = f.limitFlags.given(cmd)
 	return change
 }
 
 // withoutEmpty removes empty values, so that --role "" means no role.
-func withoutEmpty(values []string) *[]string {
+func withoutEmpty(values []string) []string {
 	kept := []string{}
 	for _, v := range values {
 		if v != "" {
 			kept = append(kept, v)
 		}
 	}
-	return &kept
+	return kept
 }
 
 func (a *App) userAddCommand() *cobra.Command {
@@ -176,12 +136,11 @@ Only operators can do this.`,
 		return nil
 	})
 	f.add(cmd.Flags())
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
 func (a *App) userInviteCommand() *cobra.Command {
-	cmd := command("invite NAME", "Let a user set a password",
+	return command("invite NAME", "Let a user set a password",
 		`Print a link to a page on which the user sets a password, or connects an OpenID Connect login. The link works once,
 within seven days. Send it only to that user. Use it also when a user has forgotten their password. Only operators
 can do this.`,
@@ -195,11 +154,8 @@ can do this.`,
 				return a.printJSON(invitation)
 			}
 			a.notify("Send this link to %s. It works once, until %s UTC:", args[0], timeText(invitation.Expires))
-			_, err = fmt.Fprintln(a.Out, safeLine(invitation.Link))
-			return err
+			return a.printLine(safeLine(invitation.Link))
 		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
 }
 
 func (a *App) userSetCommand() *cobra.Command {
@@ -228,7 +184,6 @@ them. A disabled user cannot log in, and their waiting jobs do not start. Only o
 	})
 	f.add(cmd.Flags())
 	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "disable the user; --disabled=false enables the user again")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
@@ -250,17 +205,9 @@ func (a *App) reportJobsOf(ctx context.Context, c *userapi.Client, user string, 
 }
 
 func (a *App) userDisconnectCommand() *cobra.Command {
-	cmd := command("disconnect NAME", "Let a user connect with another OpenID Connect identity",
+	return command("disconnect NAME", "Let a user connect with another OpenID Connect identity",
 		`Unlink a user from their identities at OpenID Connect providers. A verified email address or an invitation connects
 the user again. Only operators can do this.`,
 		"  consort user disconnect ada",
-		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
-			if err := c.DisconnectUser(ctx, args[0]); err != nil {
-				return err
-			}
-			a.notify("User %s is disconnected.", args[0])
-			return nil
-		}))
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	return cmd
+		argumentCount(1, 1), a.changeNamed((*userapi.Client).DisconnectUser, "User %s is disconnected."))
 }
