@@ -52,9 +52,10 @@ type scriptRun struct {
 	plain      *definition.Bundle // the project's bundle before it was sealed
 	staysPlain bool
 
-	options     []history.Option // as they were typed
-	record      *history.Record
-	earlierRows *history.Step // the last delivery of the sweep, or nil
+	options       []history.Option // as they were typed
+	isOthersSweep bool             // another project has submitted the stored sweep
+	record        *history.Record
+	earlierRows   *history.Step // the last delivery of the sweep, or nil
 
 	sbatchWords      []string
 	isSbatch         bool // the command is "consort sbatch"

@@ -26,8 +26,8 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 	if origin == nil {
 		return &advice{fmt.Errorf("cannot attach to job %s: it was not started by consort run on this machine, "+
 			"belongs to a sweep, or was already downloaded", job.ID),
-			"If you have moved its project, run the command there. Otherwise, get its files with: consort job results " +
-				"get " + job.ID + " -d DIRECTORY"}
+			"If you have moved its project, run \"consort status --moved-from OLD\" there. Otherwise, get its " +
+				"files with: consort job results get " + job.ID + " -d DIRECTORY"}
 	}
 	if err := r.redirect(origin); err != nil {
 		return err
@@ -53,8 +53,8 @@ func (r *scriptRun) redirect(origin *receive.Origin) (err error) {
 	if r.asked.Results != "" {
 		origin.Results, err = filepath.Abs(r.asked.Results)
 	} else if _, err = os.Stat(origin.Here); err != nil {
-		err = &advice{err, "If you have moved the project, run the command there. Otherwise, choose a directory for the job's " +
-			"files with -d."}
+		err = &advice{err, "If you have moved the project, run \"consort status --moved-from OLD\" there. Otherwise, choose a " +
+			"directory for the job's files with -d."}
 	}
 	if err != nil {
 		return err

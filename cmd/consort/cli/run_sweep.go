@@ -103,8 +103,9 @@ func (r *scriptRun) readTable(ctx context.Context) error {
 // compareWithSweep makes the definition, and fails if it differs from that of the sweep without the user's consent.
 func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error) {
 	old, err := r.c.Sweep(ctx, r.asked.Sweep)
+	isReplaced := false
 	if err == nil {
-		r.warnOfOtherProject(old)
+		isReplaced, err = r.compareProjects(old)
 	}
 	switch {
 	case userapi.IsNotFound(err):
@@ -130,7 +131,7 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 	if err != nil {
 		return false, err
 	}
-	r.script.IsEarlierOwn = r.signedSweeps().read(r.versionOf(earlier.Digest)) != ""
+	r.script.IsEarlierOwn = !isReplaced && r.signedSweeps().read(r.versionOf(earlier.Digest)) != ""
 	r.script.Rows.KeepTypes(earlier.Definition)
 	changed, err := r.makeNextVersion(ctx, old, earlier, folder)
 	hasFailed := old.Counts.Ended() > old.Counts.Completed
@@ -150,13 +151,15 @@ func (r *scriptRun) compareWithSweep(ctx context.Context) (isKnown bool, _ error
 		return false, nil
 	}
 	done := old.Counts.Completed + old.Counts.Running
+	options := fmt.Sprintf("--only-failed would run %d again, and keep the %d that are completed or running. Both "+
+		"options also add new rows.\nIf a changed file does not matter, leave it out with --without.", old.Counts.Rows-done, done)
+	if r.isOthersSweep {
+		options = "To leave the other project's rows alone, choose another name with --name."
+	}
 	return false, &advice{
 		fmt.Errorf("the sweep %s already exists (%s), and the following has changed: %s", old.Name, countsText(old.Counts),
 			project.Some(changed)),
-		fmt.Sprintf("Nothing was started. %s would run its %s again. --only-failed would run %d again, and "+
-			"keep the %d that are completed or running. Both options also add new rows.\nIf a changed file does not "+
-			"matter, leave it out with --without.",
-			r.script.RerunFlag(), countRows(old.Counts.Rows), old.Counts.Rows-done, done),
+		fmt.Sprintf("Nothing was started. %s would run its %s again. %s", r.script.RerunFlag(), countRows(old.Counts.Rows), options),
 	}
 }
 
@@ -178,7 +181,7 @@ func (r *scriptRun) makeNextVersion(
 		verdict, err := r.script.AskRows(ctx, r.c, old, folder, changes)
 		switch {
 		case err != nil:
-		case !verdict.IsUnread:
+		case !verdict.IsUnread, r.isOthersSweep: // its rows may have looked for files of their project
 			changes.Edits = slices.Compact(slices.Sorted(slices.Values(append(changes.Edits, verdict.Read...))))
 		case verdict.IsComplete && r.script.IsEarlierOwn: // to download the results needs no new version
 			changes = changes.AsUnread()

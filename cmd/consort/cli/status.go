@@ -184,7 +184,7 @@ func (a *App) printStatus(r *status.Report) error {
 		return a.printJSON(r)
 	}
 	if len(r.Entries) == 0 {
-		a.notify("This machine has no record of outputs in %s. If you have moved the project from another disk, add "+
+		a.notify("This machine has no record of outputs in %s. If the project had another path before, add "+
 			"--moved-from OLD.", r.Project)
 	} else if err := a.printStatusTable(r.Entries); err != nil {
 		return err

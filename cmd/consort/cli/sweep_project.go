@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,11 +15,22 @@ import (
 
 // The names of sweeps belong to a user. This file keeps one project from taking the rows of another by accident.
 
-func (r *scriptRun) warnOfOtherProject(s *userapi.Sweep) {
-	if other := r.record.OtherSubmitter(s.Name, s.ID, r.script.Origin.Step.Project); other != nil {
-		r.asked.Warnf("Warning: the name %s is in use in another project, which has submitted that sweep from %s. To "+
-			"leave that project's rows alone, choose another name with --name.", s.Name, other.Dir)
+// compareProjects sets isOthersSweep. It reports whether that other project has replaced this project's rows.
+func (r *scriptRun) compareProjects(s *userapi.Sweep) (isReplaced bool, _ error) {
+	top := r.script.Origin.Step.Project
+	other := r.record.OtherSubmitter(s.Name, s.ID, top)
+	r.isOthersSweep = other != nil
+	if other == nil {
+		return false, nil
 	}
+	r.asked.Warnf("Warning: the name %s is in use in another project, which has submitted that sweep from %s. To "+
+		"neither get nor replace that project's rows, choose another name with --name.", s.Name, other.Dir)
+
+	isReplaced = slices.ContainsFunc(r.record.Replacers(s.Name, top), func(other *history.Step) bool { return other.ID == s.ID })
+	if isReplaced && r.cmd.Flags().Changed("only-failed") {
+		return true, errors.New("--only-failed would keep the other project's rows, which have replaced yours")
+	}
+	return isReplaced, nil
 }
 
 // checkSweepNames fails if an argument has sweep:NAME, and another project has replaced this project's rows.

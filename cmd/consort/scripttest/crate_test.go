@@ -241,6 +241,13 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 	u.ok(in+crateOf+"fig --with .cookies --dry-run", "1-get/.cookies", "1-get/.index", "!1-get/.cache", missing+"  .cookies\n")
 	u.ok(in+export+"fig --dry-run", "1-get/.cookies", "!never")
 
+	in = enter("rows")
+	u.ok(in + `consort run --name jar --each n=1,2 sh -c 'echo Sad""r$RANDOM$RANDOM >.cookies; echo $0 >r' {n}
+		consort run sh -c 'for d; do cat $d/r; done >fig' sh sweep:jar/files`)
+	u.ok(in+crateOf+"fig", "never downloaded (add with --with): jar/1/.cookies, jar/2/.cookies\n")
+	wantNotInCrate(u, "Sadr")
+	u.ok(in+runCrate, "fig: identical")
+
 	// A later step reads a hidden output through the server.
 	in = enter("passed")
 	job := u.ok(in + submitStep + "sh -c 'seq 9 >.state; seq 8 >.other'")
@@ -269,7 +276,8 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 	u.ok(in+export+"fig", found)
 
 	// The file must not come back as the input of a later step.
-	u.ok(in+"consort run sh -c 'wc -l <query.log >count'; "+crateOf+"count", "may not run without them: query.log")
+	u.ok(in+"consort run sh -c 'wc -l <query.log >count'; "+crateOf+"count", "may not run without them: query.log",
+		"Set that environment variable")
 	wantNotInCrate(u, "qZxaaLmNwPbT")
 
 	u.ok(in + `PW=qZxaaLmNwPbT consort run --secret PW --name logins --each n=1,2 a.sh {n}

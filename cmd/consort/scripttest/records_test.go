@@ -38,8 +38,15 @@ func sweepOfTwoProjects(u *user) {
 	u.ok("cd b; consort run -q --replace "+scan, "work/a")
 
 	u.want(125, "cd a; "+plot+"sweep:stars/files", "another project has replaced", "work/b")
+	u.want(125, "cd a; consort run "+scan, "another name", "!--only-failed", "!--without")
+	u.want(125, "cd a; consort run --only-failed "+scan, "have replaced yours")
+	u.want(125, "cd a; consort run --without d.dat "+scan, "another name")
 	u.want(1, "cd a; consort prov show sweep:stars", "another project has replaced")
 	u.ok("cd a; id=$(consort prov show sweep:stars 2>&1 | grep -o 'sweep:s[0-9a-z]\\{9,\\}'); "+plot+"$id/files; cat fig.txt", "star b")
 	u.ok("cd b; "+plot+"sweep:stars/files; cat fig.txt", "star b")
 	u.ok("cd a; consort run -q --replace "+scan+"; "+plot+"sweep:stars/files; cat fig.txt", "star a", "!star b")
+
+	// No row reads the file in which the projects differ.
+	u.ok("cp -r a c; touch a/cfg; cd a; consort run -q --replace " + scan)
+	u.want(125, "mv a a2; cd c; rm -r stars; echo other >cfg; consort run "+scan, "work/a2", "has changed: cfg")
 }

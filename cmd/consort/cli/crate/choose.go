@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 	"consort/shared/study"
@@ -51,14 +52,15 @@ func (e *Export) choose(ctx context.Context) error {
 }
 
 func (e *Export) decideAll() {
-	isWithheld := set{} // results, by contentKey
+	whyPrivate := map[string]string{} // results, by contentKey
 	for _, en := range e.entries {
 		e.decide(en)
-		switch {
-		case en.Kind == rocrate.OfResult && en.whyNot == withheld:
-			isWithheld[contentKey(en.SHA256, en.Size, en.Path)] = true
-		case en.Input != nil && en.Input.From != nil && isWithheld[contentKey(en.SHA256, en.Size, en.Path)]:
-			en.whyNot = withheld
+		key := contentKey(en.SHA256, en.Size, en.Path)
+		switch why := whyPrivate[key]; {
+		case en.Kind == rocrate.OfResult && (en.whyNot == withheld || en.whyNot == hidden):
+			whyPrivate[key] = en.whyNot
+		case en.Input != nil && en.Input.From != nil && (why == withheld || why == hidden && project.IsHiddenOutput(en.Path)):
+			en.whyNot = why
 		}
 	}
 }

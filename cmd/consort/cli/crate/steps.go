@@ -42,12 +42,14 @@ func (u *useFinder) addJob(step int, j *userapi.JobRecord) {
 		if in.From == nil || in.Again {
 			continue
 		}
+		namesHidden := false // no site observes which files of a whole result a job reads
 		for _, from := range in.From {
 			u.useOf(from.Job).isCertain = true
+			namesHidden = namesHidden || project.IsHiddenOutput(from.Result)
 		}
 		u.isPassedOn[in.SHA256] = true
 		for _, f := range in.Files {
-			u.isPassedOn[f.SHA256] = true
+			u.isPassedOn[f.SHA256] = u.isPassedOn[f.SHA256] || namesHidden || !project.IsHiddenOutput(f.Path)
 		}
 	}
 

@@ -44,6 +44,9 @@ func (e *Export) surveyJobs(targets []Target) ([]map[int]*stepUse, error) {
 			e.surveyJob(step, j)
 		}
 	}
+	for content, variable := range e.secretIn { // the outputs of a later job can have the value too
+		e.unsearched[variable] = e.unsearched[variable] || e.isPassedOn[content]
+	}
 	return uses.all, e.setSubjects(targets, found)
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"consort/shared/delivery"
 	"consort/shared/filelist"
 	"consort/shared/filestamp"
 )
@@ -96,6 +97,15 @@ func (r *Record) search(dir string, identities []string) (now string) {
 		}
 	}
 	return dir
+}
+
+// HasMoved reports whether the project has left its path since the place was noted.
+func (p Place) HasMoved() bool {
+	if len(p.Identities) == 0 || p.Identities[0] == "" {
+		return false
+	}
+	now := filestamp.Identity(p.Project)
+	return now != p.Identities[0] && (now != "" || delivery.IsGone(p.Project))
 }
 
 // rename is the old and the new path of a directory.

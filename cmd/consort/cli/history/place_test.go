@@ -214,3 +214,10 @@ func TestOldStepsSurviveARename(t *testing.T) {
 	m.open("other").Prune(m.home + "/other")
 	m.shell(`[ "$(ls state/records)" = lists ]`)
 }
+
+func TestReleasedRecordOfARenamedProject(t *testing.T) {
+	m := newMachine(t, "mkdir -p a state/produced; touch a/old")
+	m.run("j1", "a", "out")
+	m.shell(`echo '{"project":"'$PWD'/a","files":{"'$PWD'/a/old":{"job":"j2"}}}' >state/produced/1.json; mv a b`)
+	m.wantProduced("b", "b/old:j2 b/out:j1")
+}

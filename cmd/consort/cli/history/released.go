@@ -41,7 +41,7 @@ func (r *Record) copyReleased() (err error) {
 			err = errors.Join(err, problem)
 			if problem == nil && s.Dir != "" {
 				top := cmp.Or(s.Project, project.Of(s.Dir))
-				s.Place = Place{top, r.identitiesOf(top), aliasPrefix + s.Dir}
+				s.Place = Place{top, r.lastIdentities(top), aliasPrefix + s.Dir}
 				s.file = file
 				s.original = hash
 				r.rewrite(s)
@@ -49,6 +49,18 @@ func (r *Record) copyReleased() (err error) {
 		}
 	}
 	return err
+}
+
+// lastIdentities is identitiesOf for a project that may have been renamed since an older client last used it.
+func (r *Record) lastIdentities(top string) []string {
+	if r.identityOf(top) == "" {
+		for _, e := range r.entries {
+			if e.Project == top && len(e.Identities) > 0 && e.Identities[0] != "" {
+				return e.Identities
+			}
+		}
+	}
+	return r.identitiesOf(top)
 }
 
 // removeReleased keeps a step that was pruned from being copied again.

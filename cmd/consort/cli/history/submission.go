@@ -59,18 +59,9 @@ func (r *Record) matching(isWanted func(*entry) bool) (steps []*Step) {
 // Submitted returns the last step that has submitted a job or a sweep and still has its Request, or nil. The steps of
 // the project at top come first.
 func (r *Record) Submitted(id, top string) (found *Step) {
-	isKnown := false
-	for file, e := range r.entries {
-		if e.ID == id && e.Kind != Download {
-			isKnown = true
-			r.search(e.Project, e.Identities)
-			_ = r.follow(file, e) // Include reports damage
-		}
-	}
-	if !isKnown {
+	if !r.locate(func(e *entry) bool { return e.ID == id && e.Kind != Download }) {
 		return r.releasedSubmission(id)
 	}
-
 	for _, s := range r.matching(func(e *entry) bool { return e.ID == id && !e.isLost }) {
 		if r.LoadInputs(s); s.Request != nil && (found == nil || found.Project != top || s.Project == top) {
 			found = s
@@ -79,8 +70,22 @@ func (r *Record) Submitted(id, top string) (found *Step) {
 	return found
 }
 
+// locate looks for the projects of some entries, which may have been renamed. It reports whether there are any.
+func (r *Record) locate(isWanted func(*entry) bool) (found bool) {
+	for file, e := range r.entries {
+		if isWanted(e) {
+			found = true
+			r.search(e.Project, e.Identities)
+			_ = r.follow(file, e) // Include reports damage
+		}
+	}
+	return found
+}
+
 func (r *Record) runsOfSweep(name string) []*Step {
-	return r.matching(func(e *entry) bool { return e.Kind == Run && e.Sweep == name })
+	isRun := func(e *entry) bool { return e.Kind == Run && e.Sweep == name }
+	r.locate(isRun)
+	return r.matching(isRun)
 }
 
 func (r *Record) isOf(s *Step, top string) bool { return s.Project == top && !r.entries[s.file].isLost }

@@ -43,6 +43,9 @@ type FolderOf func(version string) (script.Folder, error)
 
 // DeliverArray is Deliver for all tasks that have ended, in the order of their rows. d.Job is the id of the sweep.
 func (o *Origin) DeliverArray(ctx context.Context, d *delivery.Delivery, tasks []Task, folderOf FolderOf) (Report, error) {
+	if err := o.checkPlace(d.Dir); err != nil {
+		return Report{}, err
+	}
 	expired := slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return !t.IsExpired })
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return t.IsExpired })
 	slices.SortStableFunc(tasks, func(a, b Task) int { return a.Job.Created.Compare(b.Job.Created) })

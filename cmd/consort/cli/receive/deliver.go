@@ -33,6 +33,9 @@ type Report struct {
 // Deliver puts the outputs of a job into d.Dir. d has the job and the way to fetch its files; Deliver adds the rest.
 // sweep is the name of a row's sweep, or "".
 func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string, out Outputs) (Report, error) {
+	if err := o.checkPlace(d.Dir); err != nil {
+		return Report{}, err
+	}
 	var held []Withheld
 	d.Files, held = o.admit(ctx, d, out)
 	if sweep != "" {

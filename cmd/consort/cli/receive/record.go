@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -165,4 +166,12 @@ func (o *Origin) NoteFetchedRow(ctx context.Context, dir, job string) {
 			o.Step.Add(local, history.Output{Content: history.ContentOf(info, sum), Job: job})
 		}
 	}
+}
+
+// checkPlace keeps a delivery from creating the old directory of a project again, or from writing into its successor.
+func (o *Origin) checkPlace(dir string) error {
+	if o.Step.HasMoved() && history.IsWithin(dir, o.Step.Project) {
+		return fmt.Errorf("the project is no longer in %s", o.Step.Project)
+	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/delivery"
+	"consort/shared/filestamp"
 	"consort/shared/userapi"
 )
 
@@ -84,4 +85,18 @@ func TestDatasetIsWithheldAsAWhole(t *testing.T) {
 		t.Errorf("withheld: %v (%v), want the store z", report.Withheld, err)
 	}
 	p.shell("grep -q old out/z/.zarray; [ -L out/z/c ]")
+}
+
+func TestRenameDuringTheJob(t *testing.T) {
+	p := newProject(t, ":")
+	if filestamp.Identity(p.dir) == "" {
+		t.Skip("the file system has no birth times")
+	}
+	origin := p.submit(ownscript.Command{})
+	p.shell("mv ../work ../paper")
+	job := new(userapi.Job)
+	job.ID = "j1"
+	if _, err := deliverStored(p.Context(), origin, job, map[string]string{"a": "1"}); err == nil || !delivery.IsGone(p.dir) {
+		t.Errorf("the delivery has returned %v, want an error and no directory with the old name", err)
+	}
 }
