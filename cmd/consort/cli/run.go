@@ -55,7 +55,6 @@ type scriptRun struct {
 	options       []history.Option // as they were typed
 	isOthersSweep bool             // another project has submitted the stored sweep
 	record        *history.Record
-	earlierRows   *history.Step // the last delivery of the sweep, or nil
 
 	sbatchWords      []string
 	isSbatch         bool // the command is "consort sbatch"

@@ -63,7 +63,7 @@ func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (
 	}
 
 	for i, row := range rows {
-		if err := f.noteRow(ctx, row, tasks[i].Job, f.origin.Results); err != nil {
+		if err := f.origin.NoteRow(ctx, f.c, row, tasks[i].Job, f.origin.Results); err != nil {
 			return nil, err
 		}
 		ends = append(ends, endOfScript(tasks[i].Job))

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/userapi"
@@ -32,7 +33,7 @@ func (r *scriptRun) attachTo(ctx context.Context) error {
 	if err := r.redirect(origin); err != nil {
 		return err
 	}
-	r.resumeStep(job, origin)
+	origin.ResumeJob(job, r.options)
 	r.tie.set(tied{Job: job.ID})
 	if r.python != nil {
 		r.python.answer.Job = job.ID
@@ -69,14 +70,14 @@ func (r *scriptRun) redirect(origin *receive.Origin) (err error) {
 // originOf returns the origin of a job or a sweep that this machine has submitted, or nil.
 func (r *scriptRun) originOf(id string) *receive.Origin {
 	here := realPath(".")
-	r.record = r.openHistory(here)
-	step := r.record.Submitted(id, project.Of(here))
-	if step == nil {
-		return nil
+	r.record, _ = history.Open(r.stateDir(), here) // see Damage
+	var origin *receive.Origin
+	var err error
+	if step := r.record.Submitted(id, project.Of(here)); step != nil {
+		origin, err = receive.Resume(r.record, step)
 	}
-	origin, err := receive.Resume(r.record, step)
-	if err != nil {
-		r.notify("Warning: %v", err)
+	if err := cmp.Or(r.record.Damage, err); err != nil {
+		r.insist("Warning: %v", err)
 	}
 	return origin
 }
@@ -97,14 +98,7 @@ func (r *scriptRun) attachToSweep(ctx context.Context, s *userapi.Sweep) error {
 	}
 
 	r.asked.Sweep = s.Name
-	step := origin.Step
-	if step.IsDelivered && !origin.IsArray {
-		r.earlierRows = new(*step)
-	}
-	step.HasFailed = false
-	step.Rows = map[string]bool{}
-	step.OtherRows = map[string]bool{}
-
+	origin.ResumeSweep()
 	r.tie.set(tied{Sweep: s.ID})
 	if r.python != nil {
 		r.python.answer.Sweep = s.ID

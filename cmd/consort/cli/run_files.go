@@ -26,8 +26,6 @@ type scriptFiles struct {
 	mu       sync.Mutex
 	said     map[fileTopic][]string // paths by what is said about them
 	withheld []receive.Withheld
-
-	ownRows map[string]bool // the jobs of the rows that the command names; nil stands for all
 }
 
 // fileTopic is the beginning of a line that lists files.

@@ -51,7 +51,8 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 		return err
 	}
 	r.tie.set(tied{Job: made.ID})
-	r.recordJob(made.ID)
+	_, version, _ := strings.Cut(r.job.Definition, "@")
+	r.warnIfUnrecorded(made.ID, r.script.Origin.SaveJob(made.ID, version))
 	if r.warnAboutJob(&made); r.flags.reuse {
 		r.reportReuse(ctx, r.c, &made, true)
 	}
@@ -134,10 +135,10 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 		err = back.fetch(ctx, job, origin.Results)
 	}
 	if err == nil {
-		err = back.noteJob(ctx, job)
+		err = origin.FinishJob(ctx, r.c, job)
 	}
 	if err == nil {
-		r.settleRequest(job, origin, len(back.withheld) > 0)
+		r.settleSubmission(job, origin, len(back.withheld) > 0)
 	}
 	back.finish(ctx)
 	if err != nil {
@@ -170,14 +171,17 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	return endOfScript(job)
 }
 
-// settleRequest decides what a later --attach will do for a job whose files have arrived.
-func (r *scriptRun) settleRequest(job *userapi.Job, origin *receive.Origin, hasWithheld bool) {
+// settleSubmission decides what a later --attach will do for a job whose files have arrived.
+func (r *scriptRun) settleSubmission(job *userapi.Job, origin *receive.Origin, hasWithheld bool) {
+	if hasWithheld {
+		origin.Step.NeededUntil = cmp.Or(job.Destruction, time.Now().AddDate(1, 0, 0))
+	}
 	switch {
 	case hasWithheld && (r.attach == "" || r.asked.Results == ""):
 		origin.IsDelivered = true // otherwise --fetch also delivers the other files again
-		origin.Keep()
+		origin.KeepForAttach()
 	case uws.Phase(job.Phase).Final() && r.attach == "":
-		origin.Step.Request = nil
+		origin.Step.Submission = nil
 	}
 }
 

@@ -48,16 +48,16 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 	var ends []error
 	back := &scriptFiles{scriptRun: r, origin: origin, said: map[fileTopic][]string{}}
 	if err == nil {
-		err = back.findOwnRows(ctx, change)
+		err = origin.FindOwnRows(ctx, r.c, change)
 	}
 	if err == nil {
 		ends, err = back.fetchRows(ctx)
 	}
 	if err == nil {
-		back.noteSweep()
+		origin.FinishSweep()
 	}
 	if origin.IsArray && (r.attach == "" || r.asked.Results == "") {
-		origin.Keep()
+		origin.KeepForAttach()
 	}
 	back.finish(ctx)
 	if len(back.withheld) > 0 {
@@ -143,7 +143,7 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 		if f.script != nil {
 			report(func() { f.script.AdviseOnList(job) })
 		}
-		return f.noteRow(ctx, rows[i], job, dirs[i])
+		return f.origin.NoteRow(ctx, f.c, rows[i], job, dirs[i])
 	})
 	return ends, err
 }

@@ -354,7 +354,8 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if !change.RowsFollow {
 		origin.Rows.Where = change.Where
 	}
-	r.recordSweep(change)
+	_, version, _ := strings.Cut(r.job.Definition, "@")
+	r.warnIfUnrecorded(change.Sweep.ID, origin.SaveSweep(change, version))
 	if r.isSbatch {
 		return r.finishSbatchArray(ctx, change)
 	}

@@ -184,8 +184,8 @@ func (a *App) printStatus(r *status.Report) error {
 		return a.printJSON(r)
 	}
 	if len(r.Entries) == 0 {
-		a.notify("This machine has no record of outputs in %s. If the project had another path before, add "+
-			"--moved-from OLD.", r.Project)
+		a.notify("This machine has no record of outputs in %s. If you have moved or restored the project, add "+
+			"--moved-from with its old path.", r.Project)
 	} else if err := a.printStatusTable(r.Entries); err != nil {
 		return err
 	}

@@ -36,11 +36,11 @@ func (r *scriptRun) compareProjects(s *userapi.Sweep) (isReplaced bool, _ error)
 // checkSweepNames fails if an argument has sweep:NAME, and another project has replaced this project's rows.
 func (a *App) checkSweepNames(ctx context.Context, c *userapi.Client, arguments ...string) error {
 	for _, argument := range arguments {
-		m := namesResults.FindStringSubmatch(argument)
-		if m == nil || m[2] == "" {
+		reference := history.ReferenceIn(argument)
+		name, isSweep := strings.CutPrefix(strings.TrimSuffix(reference, definition.PartialSuffix), definition.SweepScheme)
+		if !isSweep {
 			continue
 		}
-		name := strings.TrimSuffix(strings.TrimPrefix(m[2], definition.SweepScheme), definition.PartialSuffix)
 		here := realPath(".")
 		record, _ := history.Open(a.stateDir(), here) // "consort status" reports damage
 		for _, other := range slices.Backward(record.Replacers(name, project.Of(here))) {
@@ -50,7 +50,7 @@ func (a *App) checkSweepNames(ctx context.Context, c *userapi.Client, arguments 
 			}
 			return &advice{
 				fmt.Errorf("%s does not have this project's rows any more, because another project has replaced them "+
-					"from %s", m[2], other.Dir),
+					"from %s", reference, other.Dir),
 				fmt.Sprintf("Submit this project's sweep again, with another --name. If you mean the other project's "+
 					"rows, write %s%s.", definition.SweepScheme, s.ID),
 			}

@@ -26,6 +26,8 @@ func renamedProject(u *user) {
 	u.update("cd paper; echo 2 >d.dat", "d.dat has changed", "needs fit.txt")
 
 	u.ok("cp -a paper disk; rm -rf paper; cd disk; consort status --check --moved-from ../paper; consort run -q plot.sh")
+	u.ok("mkdir k; cd k; consort run -q --key one sh -c 'echo 1 >f'; cp -a . ../k2; cd ../k2; rm f; consort run -q --key one sh -c 'echo 1 >f'")
+	u.ok("cd k; consort status --check; cd ../k2; consort status --check")
 	u.want(1, "cd disk; consort status --moved-from ../paper", "no record of a project")
 }
 

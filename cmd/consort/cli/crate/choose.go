@@ -52,15 +52,19 @@ func (e *Export) choose(ctx context.Context) error {
 }
 
 func (e *Export) decideAll() {
-	whyPrivate := map[string]string{} // results, by contentKey
+	private := map[string]*entry{} // results, by contentKey
 	for _, en := range e.entries {
 		e.decide(en)
 		key := contentKey(en.SHA256, en.Size, en.Path)
-		switch why := whyPrivate[key]; {
+		switch result := private[key]; {
 		case en.Kind == rocrate.OfResult && (en.whyNot == withheld || en.whyNot == hidden):
-			whyPrivate[key] = en.whyNot
-		case en.Input != nil && en.Input.From != nil && (why == withheld || why == hidden && project.IsHiddenOutput(en.Path)):
-			en.whyNot = why
+			private[key] = en
+		case en.Input == nil || en.Input.From == nil || result == nil:
+		case result.whyNot == withheld:
+			en.whyNot = withheld
+		case project.IsHiddenOutput(en.Path):
+			en.whyNot = hidden
+			en.Name = result.shown()
 		}
 	}
 }

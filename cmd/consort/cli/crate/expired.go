@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/study"
 )
 
@@ -92,7 +92,7 @@ func (s *search) inGit(ctx context.Context, dir string) error {
 	if len(s.wanted) == 0 {
 		return nil
 	}
-	objects, err := exec.CommandContext(ctx, "git", "-C", dir, "cat-file", "--batch-all-objects", "--batch-check").Output()
+	objects, err := project.Git(ctx, dir, "cat-file", "--batch-all-objects", "--batch-check").Output()
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (s *search) inGit(ctx context.Context, dir string) error {
 		}
 	}
 
-	git := exec.CommandContext(ctx, "git", "-C", dir, "cat-file", "--batch")
+	git := project.Git(ctx, dir, "cat-file", "--batch")
 	git.Stdin = strings.NewReader(strings.Join(candidates, ""))
 	out, err := git.StdoutPipe()
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // Local returns the absolute path for a path or a pattern in the command.
@@ -70,5 +72,49 @@ func (r *Record) KeepNew(s, previous *Step) {
 			return !isSearched[family]
 		})
 		in.Present[family] = List{Names: now}
+	}
+}
+
+var namesResults = lazyregexp.New(`^(?:[\w.-]+=@?|-[A-Za-z]|@)?(?:(?:consort|each):(j[0-9a-z]+)/|(sweep:[^/]+))`)
+
+// ReferenceIn returns the JOB or sweep:NAME whose results an argument names, or "".
+func ReferenceIn(argument string) string {
+	if m := namesResults.FindStringSubmatch(argument); m != nil {
+		return m[1] + m[2]
+	}
+	return ""
+}
+
+// Relate connects a new step with the steps that its arguments name, and with the earlier runs of its command.
+func (r *Record) Relate(s *Step, arguments []string) {
+	steps := r.Steps()
+	s.References = map[string]string{}
+	for _, argument := range arguments {
+		name := ReferenceIn(argument)
+		if name == "" {
+			continue
+		}
+		s.References[name] = ""
+		for _, other := range steps {
+			isNamed := strings.HasPrefix(other.ID, name) || definition.SweepScheme+other.Sweep == name
+			if isNamed && other.Kind == Run && other.Federation == s.Federation {
+				s.References[name] = other.Key()
+			}
+		}
+	}
+
+	key := s.Key()
+	var previous *Step
+	for _, earlier := range steps {
+		if earlier.Key() != key {
+			continue
+		}
+		s.First = earlier.First
+		if earlier.IsDelivered && !earlier.HasFailed {
+			previous = earlier
+		}
+	}
+	if previous != nil {
+		r.KeepNew(s, previous)
 	}
 }

@@ -48,3 +48,16 @@ func TestPrune(t *testing.T) {
 		t.Errorf("%d steps are left, want the 2 that have files and the 100 newest others", len(r.Steps()))
 	}
 }
+
+func TestPruneSparesWithheldFiles(t *testing.T) {
+	r := New()
+	for i := range int64(300) {
+		r.Add(stepWith(fmt.Sprint(i), "/p/a", i+1))
+	}
+	r.Step("1").NeededUntil = time.Now().Add(time.Hour)
+	r.Step("2").NeededUntil = time.Now().Add(-time.Hour)
+	r.Prune("/p")
+	if r.Step("1") == nil || r.Step("2") != nil {
+		t.Error("want the step whose files the server still has, and not the one whose files have expired")
+	}
+}

@@ -58,8 +58,8 @@ func (r *Record) shareLists(h *head, b *body) error {
 	for family, l := range b.Inputs.Present {
 		b.Inputs.Present[family] = share(l)
 	}
-	if b.Request != nil {
-		b.Request.Sent = share(b.Request.Sent)
+	if b.Submission != nil {
+		b.Submission.Sent = share(b.Submission.Sent)
 	}
 	return err
 }

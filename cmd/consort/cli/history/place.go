@@ -136,7 +136,7 @@ func (r *Record) follow(file string, e *entry) error {
 // were any. The record must be opened again afterwards.
 func (r *Record) TakeOver(old, top string) (found bool, err error) {
 	for file, e := range r.entries {
-		if IsWithin(e.Project, old) {
+		if IsWithin(e.Project, old) && !delivery.IsGone(top+e.Project[len(old):]) { // other projects can be below old
 			found = true
 			err = errors.Join(err, r.move(file, e, []rename{{old, top}}))
 		}

@@ -59,7 +59,7 @@ func (m machine) run(id, dir string, outputs ...string) *Step {
 	r := m.open(dir)
 	s := r.NewStep(m.home+"/"+dir, m.home+"/"+dir, time.Now())
 	s.ID, s.Words, s.IsDelivered = id, []string{"fit.sh"}, true
-	s.Request = &Submission{Origin: fmt.Appendf(nil, `{"here":%q}`, s.Dir)}
+	s.Submission = &Submission{Origin: fmt.Appendf(nil, `{"here":%q}`, s.Dir)}
 	for _, name := range outputs {
 		m.must(os.WriteFile(filepath.Join(s.Dir, name), nil, 0o600))
 		s.Add(filepath.Join(s.Dir, name), Output{Content: Content{SHA256: id}, Job: id, Grant: new(Grant)})
@@ -118,15 +118,16 @@ func TestRenameKeepsKeys(t *testing.T) {
 }
 
 func TestTakeOver(t *testing.T) {
-	m := newMachine(t, "mkdir a")
+	m := newMachine(t, "mkdir a other")
 	m.run("j1", "a", "out")
+	m.run("j2", "other", "out")
 	m.shell("mv a b")
 	m.open("b")
 	m.shell("cp -a b c; rm -r b")
 	m.wantProduced("c", "")
 
-	for old, want := range map[string]bool{"a": false, "b": true} {
-		if found, err := m.open("c").TakeOver(m.home+"/"+old, m.home+"/c"); found != want || err != nil {
+	for old, want := range map[string]bool{"a": false, ".": false, "b": true} {
+		if found, err := m.open("c").TakeOver(filepath.Join(m.home, old), m.home+"/c"); found != want || err != nil {
 			t.Errorf("steps were found at %s: %t (%v), want %t", old, found, err, want)
 		}
 	}
@@ -139,7 +140,7 @@ func TestSubmissionIsFoundFromElsewhere(t *testing.T) {
 	m.shell("mv p/a p/b; mkdir p/a; mv p q")
 
 	s := m.open("elsewhere").Submitted("j1", m.home+"/elsewhere")
-	if want := fmt.Sprintf(`{"here":%q}`, m.home+"/q/b"); s == nil || string(s.Request.Origin) != want {
+	if want := fmt.Sprintf(`{"here":%q}`, m.home+"/q/b"); s == nil || string(s.Submission.Origin) != want {
 		t.Errorf("found %+v, want a step with the origin %s", s, want)
 	}
 }
@@ -163,12 +164,12 @@ func TestReleasedRecords(t *testing.T) {
 	m.wantProduced("b", "b/out:j0")
 	r := m.open("b")
 	s := r.Submitted("j1", "")
-	got := fmt.Sprint(string(s.Request.Origin), r.Sent(s.Request.Sent), s.Inputs.Present, s.Inputs.Index)
+	got := fmt.Sprint(string(s.Submission.Origin), r.Sent(s.Submission.Sent), s.Inputs.Present, s.Inputs.Index)
 	want := `{"here":"DIR"}map[a.dat:1] map[DIR/*.dat:{[a.dat b.dat] []}] [DIR/a.dat]`
 	if want = strings.ReplaceAll(want, "DIR", m.home+"/b"); got != want {
 		t.Errorf("the step has %s, want %s", got, want)
 	}
-	if s := r.Submitted("j2", ""); s == nil || s.Kind != Request {
+	if s := r.Submitted("j2", ""); s == nil || s.Kind != InPlace {
 		t.Errorf("the job in place has the step %+v, want its request", s)
 	}
 	m.shell("cksum state/history/* state/produced/* state/runs/* | cmp - sums")
@@ -220,4 +221,14 @@ func TestReleasedRecordOfARenamedProject(t *testing.T) {
 	m.run("j1", "a", "out")
 	m.shell(`echo '{"project":"'$PWD'/a","files":{"'$PWD'/a/old":{"job":"j2"}}}' >state/produced/1.json; mv a b`)
 	m.wantProduced("b", "b/old:j2 b/out:j1")
+}
+
+func TestDamagedBodyIsNotOverwritten(t *testing.T) {
+	m := newMachine(t, "mkdir a")
+	m.run("j1", "a", "out")
+	m.shell("for f in state/records/*.json; do head -2 $f >two; cp two $f; done")
+	r := m.open("a")
+	if err := r.Save(r.Steps()[0]); err == nil || r.Damage == nil {
+		t.Errorf("saving has returned %v with the damage %v, want an error that names the file", err, r.Damage)
+	}
 }

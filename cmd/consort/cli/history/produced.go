@@ -70,7 +70,7 @@ func (r *Record) Produced(top string) Produced {
 }
 
 func (r *Record) stepsOf(top string) []*Step {
-	return r.matching(func(e *entry) bool { return e.Project == top && !e.isLost && e.Kind != Request && e.Kind != Download })
+	return r.matching(func(e *entry) bool { return e.Project == top && !e.isLost && e.Kind != InPlace && e.Kind != Download })
 }
 
 // RemoveOlderBackups removes the routine backups of other steps that have a successor among some new ones.

@@ -9,7 +9,8 @@ import (
 )
 
 // Prune removes the steps of a directory whose files have all been replaced. The newest ones stay, because the user may
-// have copied their files, and so do the runs from which a current file descends.
+// have copied their files, and so do the runs from which a current file descends, and those whose withheld files
+// can still be fetched.
 func (r *Record) Prune(dir string) {
 	const mostSteps, mostFiles = 100, 20_000
 	var steps, files int
@@ -20,9 +21,9 @@ func (r *Record) Prune(dir string) {
 			continue
 		}
 		key := s.Key()
-		isLastRun := !isRepeated[key] && (s.AtSite != "" || s.Produced.FirstRuns != nil || r.isRewritten(s))
+		isLastRun := !isRepeated[key] && (s.AtSite != "" || s.Sweep != "" || s.Produced.FirstRuns != nil || s.Produced.Outdated != nil || r.isRewritten(s))
 		isRepeated[key] = isRepeated[key] || !s.HasFailed
-		if isLastRun || len(r.Current(s)) > 0 {
+		if isLastRun || s.NeededUntil.After(r.opened) || len(r.Current(s)) > 0 {
 			continue
 		}
 
@@ -38,7 +39,7 @@ func (r *Record) Prune(dir string) {
 		r.Remove(s)
 	}
 
-	if r.stateDir != "" {
+	if r.stateDir != "" && r.Damage == nil {
 		r.removeAbandoned()
 		r.removeUnusedPieces()
 	}
@@ -54,7 +55,7 @@ func (r *Record) removeAbandoned() {
 		}
 		mark := r.path(file + ".missing")
 		switch missing, err := os.Stat(mark); {
-		case e.Kind != Request && !e.isLost && !delivery.IsGone(e.Root):
+		case e.Kind != InPlace && !e.isLost && !delivery.IsGone(e.Root):
 			_ = os.Remove(mark)
 		case err != nil || missing.ModTime().Before(e.saved):
 			_ = os.WriteFile(mark, nil, 0o600)

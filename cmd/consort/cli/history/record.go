@@ -9,6 +9,8 @@ import (
 
 // Record is a set of steps.
 type Record struct {
+	Damage error // why some steps could not be read
+
 	stateDir   string
 	opened     time.Time
 	entries    map[string]*entry // of all projects, by the names of their files
@@ -39,7 +41,7 @@ func New() *Record {
 
 // Add adds a step, or its further outputs, without saving it.
 func (r *Record) Add(s *Step) {
-	if s.Kind == Request || s.Kind == olderProducts {
+	if s.Kind == InPlace || s.Kind == olderProducts {
 		return
 	}
 	r.steps[s.Name] = s

@@ -15,7 +15,7 @@ import (
 )
 
 // This file reads the three kinds of record that released clients keep. Each file is copied into today's format when it
-// is new, and so is bound to the directory that its project has at that time. The originals stay as they are.
+// is new, and so is bound to the directory that its project has at that time. The originals are never changed.
 //
 //   - history/HASH.json has a head, a Step and its Inputs.
 //   - runs/ID.json has the origin of a job or a sweep.
@@ -85,7 +85,7 @@ func (r *Record) releasedStep(path string, _ time.Time) (*Step, error) {
 	}
 
 	if submitted := r.releasedSubmission(s.ID); submitted != nil && s.Kind != Download {
-		s.Request = submitted.Request
+		s.Submission = submitted.Submission
 	}
 	return s, err
 }
@@ -107,10 +107,10 @@ func (r *Record) releasedSubmission(id string) *Step {
 
 	s := &Step{
 		Name: id, Kind: Older, Federation: origin.Federation, ID: id, Dir: origin.Here, First: origin.Started,
-		Started: origin.Started, Outputs: map[string]Output{}, Inputs: new(Inputs), Request: &Submission{text, SentList(origin.Sent)},
+		Started: origin.Started, Outputs: map[string]Output{}, Inputs: new(Inputs), Submission: &Submission{text, SentList(origin.Sent)},
 	}
 	if origin.InPlace != "" {
-		s.Kind = Request
+		s.Kind = InPlace
 	}
 	return s
 }

@@ -25,7 +25,7 @@ const (
 	Run      Kind = "run"
 	Download Kind = "download"
 	Older    Kind = "older"   // an older client has recorded only the outputs
-	Request  Kind = "request" // a job that runs in place, which has only its Request
+	InPlace  Kind = "inPlace" // a job that runs in place, which has only its Submission
 
 	olderProducts Kind = "produced" // see released.go
 )
@@ -53,6 +53,7 @@ type Step struct {
 
 	First       time.Time `json:"first"` // when a step with this Key has first started
 	Started     time.Time `json:"started"`
+	NeededUntil time.Time `json:"neededUntil,omitzero"` // the server has withheld files until then
 	IsDelivered bool      `json:"isDelivered,omitempty"`
 	HasFailed   bool      `json:"hasFailed,omitempty"`
 	HasReplaced bool      `json:"hasReplaced,omitempty"` // some rows of the sweep
@@ -62,14 +63,15 @@ type Step struct {
 	// completed with the current version.
 	OtherRows map[string]bool `json:"otherRows,omitempty"`
 
-	Rows    map[string]bool   `json:"rows,omitempty"`    // the delivered jobs of a sweep
-	Outputs map[string]Output `json:"outputs,omitempty"` // by paths without symbolic links
-	Inputs  *Inputs           `json:"-"`                 // see Record.LoadInputs
-	Request *Submission       `json:"-"`                 // likewise; nil if the job cannot be attached any more
+	Rows       map[string]bool   `json:"rows,omitempty"`    // the delivered jobs of a sweep
+	Outputs    map[string]Output `json:"outputs,omitempty"` // by paths without symbolic links
+	Inputs     *Inputs           `json:"-"`                 // see Record.LoadInputs
+	Submission *Submission       `json:"-"`                 // likewise; nil if the job cannot be attached any more
 	// Produced has what the step adds to Record.Produced. Its files are the Outputs with a Grant.
 	Produced Produced `json:"produced,omitzero"`
 
 	file, original string // see head
+	damage         error  // of its body
 }
 
 // Option is an option of "consort run".

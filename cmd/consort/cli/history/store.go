@@ -33,9 +33,9 @@ type head struct {
 }
 
 type body struct {
-	Inputs  *Inputs     `json:"inputs"`
-	Index   List        `json:"index,omitzero"` // Inputs.Index, relative to Dir
-	Request *Submission `json:"request,omitempty"`
+	Inputs     *Inputs     `json:"inputs"`
+	Index      List        `json:"index,omitzero"` // Inputs.Index, relative to Dir
+	Submission *Submission `json:"submission,omitempty"`
 }
 
 // entry is a file of the record.
@@ -69,6 +69,7 @@ func Open(stateDir, here string, paths ...string) (*Record, error) {
 	err = errors.Join(err, r.copyReleased())
 	err = errors.Join(err, r.Include(paths...))
 	r.addOlderSteps(here)
+	r.Damage = err
 	return r, err
 }
 
@@ -80,7 +81,7 @@ func (r *Record) Include(paths ...string) (err error) {
 	for file, e := range r.entries {
 		err = errors.Join(err, r.follow(file, e))
 		overlaps := func(p string) bool { return IsWithin(p, e.Root) || IsWithin(e.Root, p) }
-		if !e.isLost && e.Kind != Request && slices.ContainsFunc(paths, overlaps) {
+		if !e.isLost && e.Kind != InPlace && slices.ContainsFunc(paths, overlaps) {
 			s, damage := r.read(file, e)
 			err = errors.Join(err, damage)
 			if s != nil && r.steps[s.Name] != s {
@@ -144,15 +145,20 @@ func (r *Record) read(file string, e *entry) (*Step, error) {
 	return s, nil
 }
 
-// LoadInputs sets and returns the Inputs of a step. It also sets its Request.
+var errRemoved = errors.New("another command has removed the record of this job")
+
+// LoadInputs sets and returns the Inputs of a step. It also sets its Submission.
 func (r *Record) LoadInputs(s *Step) *Inputs {
 	if s.Inputs != nil {
 		return s.Inputs
 	}
 	b := body{Inputs: &Inputs{Files: map[string]Input{}}}
 	if s.file != "" && s.Kind != Download {
-		if err := readFile(r.path(s.file), &struct{}{}, &struct{}{}, &b); err != nil {
-			b.Inputs.Unobserved = err.Error()
+		var h head
+		s.damage = readFile(r.path(s.file), &h, &struct{}{}, &b)
+		r.Damage = errors.Join(r.Damage, s.damage)
+		if s.damage != nil || h.Kind == "" {
+			b.Inputs.Unobserved = cmp.Or(s.damage, errRemoved).Error()
 			b.Inputs.IsWhole = false
 		}
 	}
@@ -162,7 +168,7 @@ func (r *Record) LoadInputs(s *Step) *Inputs {
 
 func (r *Record) takeBody(s *Step, b body) {
 	s.Inputs = b.Inputs
-	s.Request = b.Request
+	s.Submission = b.Submission
 	for _, relative := range r.Expand(b.Index) {
 		s.Inputs.Index = append(s.Inputs.Index, filepath.Join(s.Dir, relative))
 	}
@@ -181,13 +187,17 @@ func (r *Record) write(s *Step) error {
 	if s.Project == "" {
 		s.Place = r.PlaceOf(s.Dir, project.Of(s.Dir))
 	}
-	b := body{Inputs: r.LoadInputs(s), Request: s.Request}
+	b := body{Inputs: r.LoadInputs(s), Submission: s.Submission}
+	if s.damage != nil { // the error may pass
+		return s.damage
+	}
 	s.file = cmp.Or(s.file, filelist.Hash([]byte(s.Name))[:32]+".json")
 	if r.entries[s.file] == nil {
 		r.entries[s.file] = new(entry)
 	}
 	e := r.entries[s.file]
-	*e = entry{head: head{s.Kind, s.ID, s.Sweep, s.Dir, s.root(), nil, s.original, s.Place}, saved: time.Now(), step: s}
+	*e = entry{saved: time.Now(), step: s}
+	e.head = head{Kind: s.Kind, ID: s.ID, Sweep: s.Sweep, Dir: s.Dir, Root: s.root(), Original: s.original, Place: s.Place}
 
 	for _, path := range s.Inputs.Index {
 		relative, _ := filepath.Rel(s.Dir, path) // it has come from a relative path

@@ -56,14 +56,14 @@ func (r *Record) matching(isWanted func(*entry) bool) (steps []*Step) {
 	return steps
 }
 
-// Submitted returns the last step that has submitted a job or a sweep and still has its Request, or nil. The steps of
+// Submitted returns the last step that has submitted a job or a sweep and still has its Submission, or nil. The steps of
 // the project at top come first.
 func (r *Record) Submitted(id, top string) (found *Step) {
 	if !r.locate(func(e *entry) bool { return e.ID == id && e.Kind != Download }) {
 		return r.releasedSubmission(id)
 	}
 	for _, s := range r.matching(func(e *entry) bool { return e.ID == id && !e.isLost }) {
-		if r.LoadInputs(s); s.Request != nil && (found == nil || found.Project != top || s.Project == top) {
+		if r.LoadInputs(s); s.Submission != nil && (found == nil || found.Project != top || s.Project == top) {
 			found = s
 		}
 	}

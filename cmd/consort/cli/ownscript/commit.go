@@ -2,7 +2,6 @@ package ownscript
 
 import (
 	"context"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +16,7 @@ func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
 	if project.RepositoryOf(top) != top {
 		return nil
 	}
-	commit, err := exec.CommandContext(ctx, "git", "-C", top, "rev-parse", "--verify", "--quiet", "HEAD").Output()
+	commit, err := project.Git(ctx, top, "rev-parse", "--verify", "--quiet", "HEAD").Output()
 	if err != nil {
 		return nil
 	}

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -79,13 +78,13 @@ func (s *Script) listChanged(ctx context.Context, top string, staged map[string]
 
 // verdictBasis changes with git's settings, attributes and index. After such a change, git can judge a file differently.
 func verdictBasis(ctx context.Context, top string, staged map[string]string) string {
-	basis, _ := exec.CommandContext(ctx, "git", "-C", top, "config", "--list").Output() // listEdited reports errors
-	dir, _ := exec.CommandContext(ctx, "git", "-C", top, "rev-parse", "--absolute-git-dir").Output()
+	basis, _ := project.Git(ctx, top, "config", "--list").Output() // listEdited reports errors
+	dir, _ := project.Git(ctx, top, "rev-parse", "--absolute-git-dir").Output()
 	if index, err := os.Stat(filepath.Join(strings.TrimSuffix(string(dir), "\n"), "index")); err == nil {
 		basis = fmt.Append(basis, filestamp.OfInfo(index))
 	}
 
-	check := exec.CommandContext(ctx, "git", "-C", top, "-c", "core.fsmonitor=", "check-attr", "--all", "--stdin", "-z")
+	check := project.Git(ctx, top, "check-attr", "--all", "--stdin", "-z")
 	check.Stdin = strings.NewReader(strings.Join(slices.Sorted(maps.Keys(staged)), "\x00"))
 	attributes, _ := check.Output()
 	return filelist.Hash(append(basis, attributes...))[:16]
@@ -109,7 +108,7 @@ func deletedPaths(top string, staged map[string]string, uploaded []string) map[s
 
 // listUncommitted returns the paths whose staged versions differ from the commit.
 func listUncommitted(ctx context.Context, top string) (map[string]bool, error) {
-	out, err := exec.CommandContext(ctx, "git", "-C", top, "-c", "core.fsmonitor=",
+	out, err := project.Git(ctx, top,
 		"diff-index", "--cached", "--name-only", "-z", "--no-renames", "--ignore-submodules=dirty", "HEAD", "--").Output()
 	paths := map[string]bool{}
 	for _, p := range project.SplitAtNUL(out) {
@@ -127,8 +126,8 @@ func listEdited(ctx context.Context, top string, paths []string) (map[string]boo
 		return edited, nil
 	}
 
-	words := []string{"-C", top, "--no-optional-locks", "--literal-pathspecs", "-c", "core.fsmonitor="}
-	config := exec.CommandContext(ctx, "git", "-C", top, "config", "-z", "--name-only", "--get-regexp", `^filter\.`)
+	words := []string{"--no-optional-locks", "--literal-pathspecs"}
+	config := project.Git(ctx, top, "config", "-z", "--name-only", "--get-regexp", `^filter\.`)
 	filters, _ := config.Output() // it fails if there are none
 	for _, key := range project.SplitAtNUL(filters) {
 		if strings.Contains(key, "=") {
@@ -142,7 +141,7 @@ func listEdited(ctx context.Context, top string, paths []string) (map[string]boo
 	if len(strings.Join(paths, " ")) <= longestList {
 		words = append(words, paths...)
 	}
-	out, err := exec.CommandContext(ctx, "git", words...).Output()
+	out, err := project.Git(ctx, top, words...).Output()
 	for _, line := range project.SplitAtNUL(out) {
 		if isOnlyStaged := line[1] == ' '; !isOnlyStaged {
 			edited[path.Clean(line[len("XY "):])] = true

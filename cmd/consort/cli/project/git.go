@@ -9,6 +9,12 @@ import (
 	"strings"
 )
 
+// Git returns a git command for a directory. It starts no file monitor, because a directory from an archive brings its own
+// configuration.
+func Git(ctx context.Context, dir string, words ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "git", append([]string{"-C", dir, "-c", "core.fsmonitor="}, words...)...)
+}
+
 // ListIgnored returns what git ignores in a directory. The path of a directory ends with "/".
 func ListIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {
 	return ListFiles(ctx, dir, options, "--others", "--ignored", "--exclude-standard", "--directory")
@@ -16,10 +22,7 @@ func ListIgnored(ctx context.Context, dir string, options ...string) ([]string, 
 
 // ListFiles runs "git OPTIONS ls-files WHICH" in a directory.
 func ListFiles(ctx context.Context, dir string, options []string, which ...string) ([]string, error) {
-	words := slices.Concat(options, []string{"-c", "core.fsmonitor=", "ls-files", "-z"}, which)
-	git := exec.CommandContext(ctx, "git", words...)
-	git.Dir = dir
-	out, err := git.Output()
+	out, err := Git(ctx, dir, slices.Concat(options, []string{"ls-files", "-z"}, which)...).Output()
 	return slices.Sorted(slices.Values(SplitAtNUL(out))), err
 }
 
@@ -45,7 +48,7 @@ func ListWithoutRepository(ctx context.Context, dir string) ([]string, error) {
 func (d Dir) IsIgnored(ctx context.Context, p string) bool {
 	dir := filepath.Dir(d.Local(p))
 	if RepositoryOf(dir) != "" {
-		return exec.CommandContext(ctx, "git", "-C", dir, "-c", "core.fsmonitor=", "check-ignore", "--quiet", d.Local(p)).Run() == nil
+		return Git(ctx, dir, "check-ignore", "--quiet", d.Local(p)).Run() == nil
 	}
 	if !d.Exists(".gitignore") {
 		return false

@@ -49,7 +49,7 @@ func IsHidden(p string) bool {
 	})
 }
 
-// IsHiddenOutput is isHidden, except for the metadata of a dataset.
+// IsHiddenOutput is IsHidden, except for the metadata of a dataset.
 func IsHiddenOutput(p string) bool {
 	if delivery.IsMetadata(path.Base(p)) {
 		p = path.Dir(p)

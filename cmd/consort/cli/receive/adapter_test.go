@@ -45,7 +45,7 @@ func (h *scenario) submit(r *playedRun, without []string) script.Folder {
 		s.Origin.Tasks = h.readOrigin(r).Tasks
 	}
 	r.record = s.Origin.Step.ID
-	s.Origin.Keep()
+	s.Origin.KeepForAttach()
 	h.must(s.Origin.Save(h.Context()))
 	return s.Folder
 }
@@ -92,7 +92,7 @@ func (h *scenario) download(ctx context.Context, r *playedRun, dir string, downl
 	t.lacking = report.Lacking
 	t.contested = report.Conflicts[delivery.Contested]
 	if dir == r.dir {
-		o.Keep()
+		o.KeepForAttach()
 	}
 	return t, o.Save(context.Background())
 }

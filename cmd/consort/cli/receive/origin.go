@@ -25,7 +25,7 @@ type Origin struct {
 	Directory string            `json:"directory"` // its stored path
 	Results   string            `json:"results"`   // absolute
 	Started   time.Time         `json:"started"`
-	Sent      map[string]string `json:"-"`                   // SHA-256 by path; empty for a folder; see Keep
+	Sent      map[string]string `json:"-"`                   // SHA-256 by path; empty for a folder; see KeepForAttach
 	Code      map[string]bool   `json:"code"`                // paths in lower case; their folders end with "/"
 	Named     []string          `json:"named"`               // by the command
 	Fetch     []string          `json:"fetch"`               // patterns
@@ -60,7 +60,9 @@ type Origin struct {
 	Products history.Produced `json:"-"`
 	Hashes   *hashindex.Index `json:"-"` // nil after --attach
 
-	newBackups map[string]delivery.Backup // the routine ones that this command has made
+	newBackups  map[string]delivery.Backup // the routine ones that this command has made
+	earlierRows *history.Step              // the last delivery of the sweep, or nil
+	ownRows     map[string]bool            // the jobs of the rows that the command names; nil stands for all
 }
 
 // SubmittedRows describes the last command that has submitted a sweep.

@@ -3,7 +3,6 @@ package receive
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,45 +16,6 @@ import (
 	"consort/shared/delivery"
 	"consort/shared/siteapi"
 )
-
-// Begin starts the step of a new command, whose line is given.
-func (o *Origin) Begin(stateDir, line string) (err error) {
-	top := o.Local(o.Top())
-	o.Record, err = history.Open(stateDir, o.Here, top)
-	o.Step = o.Record.NewStep(o.Here, top, o.Started)
-	o.CommandID = o.Step.CommandID(line)
-	o.Products = o.Record.Produced(top)
-	return err
-}
-
-// Resume returns the origin that a step has kept. After an error, the origin lacks only the damaged steps.
-func Resume(record *history.Record, step *history.Step) (*Origin, error) {
-	o := &Origin{Record: record, Step: step, Sent: record.Sent(step.Request.Sent)}
-	if err := json.Unmarshal(step.Request.Origin, o); err != nil {
-		return nil, err
-	}
-	top := o.Local(o.Top())
-	err := record.Include(top)
-	o.Products = record.Produced(top)
-	return o, err
-}
-
-// Keep puts the origin into its step, so that another command can take the job's files.
-func (o *Origin) Keep() {
-	o.Record.LoadInputs(o.Step)
-	text, _ := json.Marshal(o) // it has only texts, numbers and times
-	o.Step.Request = &history.Submission{Origin: text, Sent: history.SentList(o.Sent)}
-}
-
-// Save writes the step with the delivered files. Then it removes the steps and the routine backups that have successors.
-func (o *Origin) Save(ctx context.Context) error {
-	if err := o.Record.Save(o.Step); err != nil {
-		return err
-	}
-	o.Record.RemoveOlderBackups(ctx, o.Step.Project, o.newBackups)
-	o.Record.Prune(o.Step.Dir)
-	return nil
-}
 
 // isProduct reports whether one of the user's jobs has delivered a content to a path.
 func (o *Origin) isProduct(local, sha256 string) bool {
@@ -122,8 +82,8 @@ func (o *Origin) grantFor(f *delivery.File, outcome delivery.Outcome, local stri
 	return nil
 }
 
-// noteRest adds to Origin.Step what is not about one output. Code that a job has rebuilt in vain is noted so that the
-// next job does not run the old version unnoticed.
+// noteRest adds the first run, the routine backups and the withheld code to Origin.Step. The next job is warned if it gets
+// the old version of such code.
 func (o *Origin) noteRest(d *delivery.Delivery, report Report, hasCompleted bool) {
 	own := &o.Step.Produced
 	if o.IsRepeatable && hasCompleted {
@@ -148,8 +108,8 @@ func set[V any](m *map[string]V, key string, value V) {
 	(*m)[key] = value
 }
 
-// NoteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.
-func (o *Origin) NoteFetchedRow(ctx context.Context, dir, job string) {
+// noteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.
+func (o *Origin) noteFetchedRow(ctx context.Context, dir, job string) {
 	row := delivery.ReadRowFolder(dir)
 	if row.Job != job {
 		return

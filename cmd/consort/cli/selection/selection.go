@@ -48,7 +48,7 @@ type Request struct {
 	IsRepeatable   bool // the same command again must find the same job, so it gets no newer outputs
 
 	Produced  history.Produced
-	CommandID string // as in history.ProducedFile
+	CommandID string // as in history.Grant
 	Main      string // likewise
 
 	Hashes *hashindex.Index                 // nil: no file is read; then Produced must be empty

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -246,7 +245,7 @@ func (w *walk) askGit(dir string) {
 	local := delivery.WithoutLinks(w.Local(dir))
 	hasRepository := project.RepositoryOf(local) != ""
 	if hasRepository && !w.Exists(dir+"/.git") &&
-		exec.CommandContext(w.ctx, "git", "-C", filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
+		project.Git(w.ctx, filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
 		hasRepository = false
 		w.remark("Warning: git ignores these directories entirely, so only the .gitignore files inside them decide "+
 			"what is left out of the upload", dir)
