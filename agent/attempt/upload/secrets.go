@@ -3,10 +3,13 @@ package upload
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"consort/agent/attempt/job"
@@ -72,10 +75,32 @@ func (s *search) add(name string, values []string) {
 		s.names = append(s.names, name)
 	}
 	for _, value := range values {
-		if !isShort(value) {
-			s.secrets = append(s.secrets, secret{name, []byte(value)})
+		if isShort(value) {
+			continue
+		}
+		for _, form := range formsOf(value) {
+			s.secrets = append(s.secrets, secret{name, []byte(form)})
 		}
 	}
+}
+
+// formsOf returns a value, and what the usual libraries make of it in JSON. The coordinators decode a job's returned
+// values, so tables and records would have the value itself.
+func formsOf(value string) []string {
+	escaped := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(value)
+	var ascii strings.Builder // as in Python
+	for _, unit := range utf16.Encode([]rune(escaped)) {
+		if unit < ' ' || unit > '~' {
+			fmt.Fprintf(&ascii, `\u%04x`, unit)
+		} else {
+			ascii.WriteByte(byte(unit))
+		}
+	}
+	forHTML, _ := json.Marshal(value) // it is a text
+
+	forms := []string{value, escaped, ascii.String(), string(forHTML[1 : len(forHTML)-1]), strings.ReplaceAll(escaped, "/", `\/`)}
+	slices.Sort(forms)
+	return slices.Compact(forms)
 }
 
 func (s *search) fail(err error) {

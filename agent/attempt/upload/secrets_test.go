@@ -65,3 +65,16 @@ func TestSearchOfLostOutput(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretInJSON(t *testing.T) {
+	s := new(search)
+	s.add("PW", []string{`pé"s\s/&😀`})
+	for _, text := range []string{
+		`{"u": "p\u00e9\"s\\s/&\ud83d\ude00"}`, `{"u":"pé\"s\\s/&😀"}`, `{"u":"pé\"s\\s/\u0026😀"}`, `{"u":"pé\"s\\s\/&😀"}`,
+	} {
+		m := matcher{secrets: s.secrets}
+		if _, _ = m.Write([]byte(text)); m.found != "PW" {
+			t.Errorf("found %q in %s, want PW", m.found, text)
+		}
+	}
+}

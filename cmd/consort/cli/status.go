@@ -58,8 +58,8 @@ func (a *App) takeOverRecords(old string) error {
 	here := realPath(".")
 	record, _ := history.Open(a.stateDir(), here) // showStatus reports damage
 	found, err := record.TakeOver(realPath(old), project.Of(here))
-	if !found {
-		return fmt.Errorf("--moved-from %s: this machine has no record of a project in %s", old, realPath(old))
+	if !found && err == nil {
+		return fmt.Errorf("--moved-from: this machine has no record of a project in %s", safeLine(realPath(old)))
 	}
 	return err
 }
@@ -184,7 +184,7 @@ func (a *App) printStatus(r *status.Report) error {
 		return a.printJSON(r)
 	}
 	if len(r.Entries) == 0 {
-		a.notify("This machine has no record of outputs in %s. If you have moved or restored the project, add "+
+		a.notifyLine("This machine has no record of outputs in %s. If you have moved or restored the project, add "+
 			"--moved-from with its old path.", r.Project)
 	} else if err := a.printStatusTable(r.Entries); err != nil {
 		return err

@@ -274,6 +274,7 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 	}
 	u.want(1, in+crateOf+"query.log --yes", found, "was not written")
 	u.ok(in+export+"fig", found)
+	u.ok(in+"consort prov export fig --format rocrate --depth all --to ~/lean.zip", "values.json: the value of the secret PW")
 
 	// The file must not come back as the input of a later step.
 	u.ok(in+"consort run sh -c 'wc -l <query.log >count'; "+crateOf+"count", "may not run without them: query.log",
@@ -284,6 +285,7 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 		consort run sh -c 'wc -l <$0 >rows' sweep:logins; ` + crateOf + "rows --yes")
 	wantNotInCrate(u, "qZxaaLmNwPbT")
 
+	u.ok(in+"PW=qZxaaLmNwPbT consort run --secret PW sh -c 'echo $PW | gzip >z.gz'; "+crateOf+"z.gz", "Set that environment variable")
 	u.ok(in+"PW=short consort run --secret PW sh -c 'echo 1 >one'; "+crateOf+"one", "Set that environment variable")
 }
 

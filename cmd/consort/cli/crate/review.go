@@ -208,6 +208,12 @@ func (e *Export) searchLeaks(ctx context.Context, crate *rocrate.Archive) (all [
 		}
 	}
 
+	for _, en := range e.entries { // the records have the returned values, even without their file
+		if secret := e.secretIn[en.SHA256]; secret != "" && en.hasValues && !en.goesIn() && !en.isPrivate() {
+			all = append(all, NewLeak("the values from "+en.shown(), leaks.Finding{What: valueOfSecret + secret, IsSecret: true}))
+		}
+	}
+
 	for _, place := range crate.Documents() {
 		if err := search(place, place, true); err != nil {
 			return all, err

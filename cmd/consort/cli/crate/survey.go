@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
 	"consort/shared/rocrate"
 	"consort/shared/study"
@@ -54,7 +55,9 @@ func (e *Export) surveyJob(step int, j *userapi.JobRecord) {
 	if j.Expired {
 		e.hasExpired[j.ID] = true
 	}
+	hasArchive := false // a site does not look into one
 	for _, f := range study.Manifest(j) {
+		hasArchive = hasArchive || slices.Contains([]string{".gz", ".tgz", ".bz2", ".zip", ".npz"}, project.Ending(f.Path))
 		if f.Size >= repeatedBytes && !hasExpired(j, f.Output) {
 			e.isServed[f.SHA256] = true
 		}
@@ -68,7 +71,7 @@ func (e *Export) surveyJob(step int, j *userapi.JobRecord) {
 		return
 	}
 	for _, variable := range source.Definition.Script.Secrets {
-		e.unsearched[variable] = e.unsearched[variable] || !slices.Contains(secrets.Searched, variable)
+		e.unsearched[variable] = e.unsearched[variable] || hasArchive || !slices.Contains(secrets.Searched, variable)
 	}
 	if e.projects[j.Code] == nil {
 		e.projects[j.Code] = e.newProject(step, j.Code)

@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"consort/shared/delivery"
 	"consort/shared/filelist"
@@ -77,7 +79,7 @@ func (r *Record) identitiesOf(dir string) (all []string) {
 // see notes where a directory and those above it are now.
 func (r *Record) see(dir string) {
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if identity := r.identityOf(dir); identity != "" {
+		if identity := r.identityOf(dir); identity != "" && utf8.ValidString(dir) { // JSON has no other paths
 			r.seen[identity] = dir
 		}
 	}
@@ -135,6 +137,9 @@ func (r *Record) follow(file string, e *entry) error {
 // TakeOver gives a project the steps that were at an old path, as after a move to another disk. It reports whether there
 // were any. The record must be opened again afterwards.
 func (r *Record) TakeOver(old, top string) (found bool, err error) {
+	if !utf8.ValidString(top) {
+		return false, fmt.Errorf("the path %q is not UTF-8, so the project cannot have records", top)
+	}
 	for file, e := range r.entries {
 		if IsWithin(e.Project, old) && !delivery.IsGone(top+e.Project[len(old):]) { // other projects can be below old
 			found = true
@@ -175,13 +180,14 @@ func (r *Record) move(file string, e *entry, renames []rename) error {
 	s.Place = Place{h.Project, r.identitiesOf(h.Project), h.Alias}
 	s.original = h.Original
 	r.takeBody(s, b)
-	r.rewrite(s)
-	return nil
+	return r.rewrite(s)
 }
 
 // rewrite stores a step that no command has changed. If that fails, the step stays in memory.
-func (r *Record) rewrite(s *Step) {
-	if r.write(s) == nil {
-		r.entries[s.file].step = nil
+func (r *Record) rewrite(s *Step) error {
+	if err := r.write(s); err != nil {
+		return fmt.Errorf("cannot record that the project is in %s now: %w", s.Project, err)
 	}
+	r.entries[s.file].step = nil
+	return nil
 }

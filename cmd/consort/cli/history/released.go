@@ -44,7 +44,7 @@ func (r *Record) copyReleased() (err error) {
 				s.Place = Place{top, r.lastIdentities(top), aliasPrefix + s.Dir}
 				s.file = file
 				s.original = hash
-				r.rewrite(s)
+				_ = r.rewrite(s) // the next command copies it again
 			}
 		}
 	}

@@ -69,7 +69,7 @@ func Open(stateDir, here string, paths ...string) (*Record, error) {
 	err = errors.Join(err, r.copyReleased())
 	err = errors.Join(err, r.Include(paths...))
 	r.addOlderSteps(here)
-	r.Damage = err
+	r.Damage = cmp.Or(err, r.Damage)
 	return r, err
 }
 
@@ -139,6 +139,8 @@ func (r *Record) read(file string, e *entry) (*Step, error) {
 	}
 	s := &Step{Outputs: map[string]Output{}, Place: e.Place, file: file, original: e.Original}
 	if err := readFile(r.path(file), &struct{}{}, s); err != nil || s.Kind == "" {
+		delete(r.entries, file) // so it is reported once
+		r.Damage = errors.Join(r.Damage, err)
 		return nil, err
 	}
 	e.step = s
