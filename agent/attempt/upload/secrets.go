@@ -78,7 +78,12 @@ func (s *search) add(name string, values []string) {
 		if isShort(value) {
 			continue
 		}
-		for _, form := range formsOf(value) {
+		var forms []string
+		for _, form := range formsOf(value) { // a string in JSON often is JSON itself
+			forms = append(forms, formsOf(form)...)
+		}
+		slices.Sort(forms)
+		for _, form := range slices.Compact(forms) {
 			s.secrets = append(s.secrets, secret{name, []byte(form)})
 		}
 	}
@@ -98,9 +103,7 @@ func formsOf(value string) []string {
 	}
 	forHTML, _ := json.Marshal(value) // it is a text
 
-	forms := []string{value, escaped, ascii.String(), string(forHTML[1 : len(forHTML)-1]), strings.ReplaceAll(escaped, "/", `\/`)}
-	slices.Sort(forms)
-	return slices.Compact(forms)
+	return []string{value, escaped, ascii.String(), string(forHTML[1 : len(forHTML)-1]), strings.ReplaceAll(escaped, "/", `\/`)}
 }
 
 func (s *search) fail(err error) {
@@ -140,6 +143,9 @@ func (s *search) markSecrets(ctx context.Context, work string, files []job.Outpu
 	files = slices.Clone(files)
 	known := map[string]string{} // by SHA-256
 	for i, f := range files {
+		if slices.ContainsFunc(s.secrets, func(x secret) bool { return bytes.Contains([]byte(f.Path), x.value) }) {
+			s.fail(errors.New("the name of an output has a secret")) // leaving the file out would not hide its name
+		}
 		if filelist.IsFolder(f.Path) || f.Output == definition.CheckpointOutput {
 			continue
 		}

@@ -71,6 +71,7 @@ func TestSecretInJSON(t *testing.T) {
 	s.add("PW", []string{`pé"s\s/&😀`})
 	for _, text := range []string{
 		`{"u": "p\u00e9\"s\\s/&\ud83d\ude00"}`, `{"u":"pé\"s\\s/&😀"}`, `{"u":"pé\"s\\s/\u0026😀"}`, `{"u":"pé\"s\\s\/&😀"}`,
+		`{"config": "{\"u\": \"p\\u00e9\\\"s\\\\s/&\\ud83d\\ude00\"}"}`,
 	} {
 		m := matcher{secrets: s.secrets}
 		if _, _ = m.Write([]byte(text)); m.found != "PW" {

@@ -248,6 +248,10 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 	wantNotInCrate(u, "Sadr")
 	u.ok(in+runCrate, "fig: identical")
 
+	u.ok(in + `consort run --name only --each n=1,2 sh -c 'echo Sad""r$RANDOM$0 >.cookies' {n}
+		consort run sh -c 'echo $# >count' sh sweep:only/files; ` + crateOf + "count")
+	wantNotInCrate(u, "Sadr")
+
 	// A later step reads a hidden output through the server.
 	in = enter("passed")
 	job := u.ok(in + submitStep + "sh -c 'seq 9 >.state; seq 8 >.other'")
@@ -281,11 +285,12 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 		"Set that environment variable")
 	wantNotInCrate(u, "qZxaaLmNwPbT")
 
-	u.ok(in + `PW=qZxaaLmNwPbT consort run --secret PW --name logins --each n=1,2 a.sh {n}
-		consort run sh -c 'wc -l <$0 >rows' sweep:logins; ` + crateOf + "rows --yes")
+	u.ok(in+`PW=qZxaaLmNwPbT consort run --secret PW --name logins --each n=1,2 a.sh {n}
+		consort run sh -c 'wc -l <$0 >rows' sweep:logins; `+crateOf+"rows --yes", "Set that environment variable")
 	wantNotInCrate(u, "qZxaaLmNwPbT")
 
 	u.ok(in+"PW=qZxaaLmNwPbT consort run --secret PW sh -c 'echo $PW | gzip >z.gz'; "+crateOf+"z.gz", "Set that environment variable")
+	u.ok(in+"PW=qZxaaLmNwPbT consort run --secret PW sh -c 'echo | tee n-$PW >two'; "+crateOf+"two", "Set that environment variable")
 	u.ok(in+"PW=short consort run --secret PW sh -c 'echo 1 >one'; "+crateOf+"one", "Set that environment variable")
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"consort/cmd/consort/cli/project"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 	"consort/shared/study"
@@ -52,19 +51,21 @@ func (e *Export) choose(ctx context.Context) error {
 }
 
 func (e *Export) decideAll() {
-	private := map[string]*entry{} // results, by contentKey
+	isWithheld := set{}           // results, by contentKey
+	unseen := map[string]*entry{} // hidden results by SHA-256, because an input can have another name
 	for _, en := range e.entries {
 		e.decide(en)
-		key := contentKey(en.SHA256, en.Size, en.Path)
-		switch result := private[key]; {
-		case en.Kind == rocrate.OfResult && (en.whyNot == withheld || en.whyNot == hidden):
-			private[key] = en
-		case en.Input == nil || en.Input.From == nil || result == nil:
-		case result.whyNot == withheld:
+		switch key := contentKey(en.SHA256, en.Size, en.Path); {
+		case en.Kind == rocrate.OfResult && en.whyNot == withheld:
+			isWithheld[key] = true
+		case en.whyNot == hidden:
+			unseen[en.SHA256] = en
+		case en.Input == nil || en.Input.From == nil:
+		case isWithheld[key]:
 			en.whyNot = withheld
-		case project.IsHiddenOutput(en.Path):
+		case unseen[en.SHA256] != nil:
 			en.whyNot = hidden
-			en.Name = result.shown()
+			en.Name = unseen[en.SHA256].shown()
 		}
 	}
 }

@@ -2,6 +2,7 @@ package crate
 
 import (
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
@@ -45,11 +46,14 @@ func (u *useFinder) addJob(step int, j *userapi.JobRecord) {
 		namesHidden := false // no site observes which files of a whole result a job reads
 		for _, from := range in.From {
 			u.useOf(from.Job).isCertain = true
-			namesHidden = namesHidden || project.IsHiddenOutput(from.Result)
+			namesHidden = namesHidden || u.namesHidden(j, from.Result)
+		}
+		if !namesHidden {
+			continue
 		}
 		u.isPassedOn[in.SHA256] = true
 		for _, f := range in.Files {
-			u.isPassedOn[f.SHA256] = u.isPassedOn[f.SHA256] || namesHidden || !project.IsHiddenOutput(f.Path)
+			u.isPassedOn[f.SHA256] = true
 		}
 	}
 
@@ -59,6 +63,18 @@ func (u *useFinder) addJob(step int, j *userapi.JobRecord) {
 			u.addGroup(j.Code, g)
 		}
 	}
+}
+
+// namesHidden reports whether a job has asked for a hidden file of a result. The record also has the path if it is that
+// of the result's only file, so the command of a script decides.
+func (u *useFinder) namesHidden(j *userapi.JobRecord, result string) bool {
+	names := strings.Split(result, "/")
+	i := slices.IndexFunc(names, project.IsHiddenOutput)
+	if i < 0 {
+		return false
+	}
+	source := u.study.Source(j.Code)
+	return source == nil || source.Definition.Script == nil || strings.Contains(source.Definition.Script.Line, "/"+names[i])
 }
 
 func (u *useFinder) addGroup(ref string, g *userapi.FileGroup) {

@@ -16,7 +16,7 @@ type survey struct {
 	projects   map[string]*sentProject // by name@version
 	hasExpired set                     // jobs
 	isServed   set                     // contents of the larger results that the server still has
-	isPassedOn set                     // contents of the results that a later job has received or read
+	isPassedOn set                     // contents of the results that a later job has named, or may have read in its project
 	secretIn   map[string]string       // the name of a secret that a site has found, by SHA-256
 	unsearched set                     // has all variables of secrets: true if a job was not searched for one
 }
@@ -45,8 +45,8 @@ func (e *Export) surveyJobs(targets []Target) ([]map[int]*stepUse, error) {
 			e.surveyJob(step, j)
 		}
 	}
-	for content, variable := range e.secretIn { // the outputs of a later job can have the value too
-		e.unsearched[variable] = e.unsearched[variable] || e.isPassedOn[content]
+	for _, variable := range e.secretIn { // a later step can have copied the value
+		e.unsearched[variable] = e.unsearched[variable] || len(e.study.Steps) > 1
 	}
 	return uses.all, e.setSubjects(targets, found)
 }
