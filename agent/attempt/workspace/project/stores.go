@@ -43,10 +43,11 @@ func deliverWithStores(
 	ctx context.Context, o *workspace.Ended, to *inplace.Folder, array string, received map[string]string, outputs []*delivery.File,
 ) (*delivery.Delivery, delivery.Report, error) {
 	stores := findStores(received, outputs)
-	if len(stores) == 0 {
+	hasFailed := o.Facts.ExitCode == nil || *o.Facts.ExitCode != 0 || o.EndedByAgent != nil
+	switch {
+	case len(stores) == 0 && (array == "" || hasFailed || delivery.IsGone(filepath.Join(to.Dir, ownersFile))):
 		return to.Deliver(ctx, outputs)
-	}
-	if code := o.Facts.ExitCode; array != "" && (code == nil || *code != 0 || o.EndedByAgent != nil) {
+	case array != "" && hasFailed:
 		return deliverAside(ctx, o, to, outputs)
 	}
 	storesMu.Lock()
@@ -78,7 +79,7 @@ func deliverWithStores(
 			omitted[f.output] = f.isPassedOn() || f.isMark() && f.hashIn(ctx, to.Dir) != ""
 		}
 	}
-	if len(omitted) > 0 && owners[task] != ownJob && strings.HasPrefix(owners[task], array+" ") {
+	if unfit == nil && owners[task] != ownJob && strings.HasPrefix(owners[task], array+" ") {
 		o.Notes.Add("this task has completed before, and the chunks that it has not written again are still in the " +
 			"store; to begin a new store, run all tasks with --again")
 	}
