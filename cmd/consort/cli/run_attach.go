@@ -90,6 +90,9 @@ func (r *scriptRun) attachToSweep(ctx context.Context, s *userapi.Sweep) error {
 			"Repeat the command that created the sweep, or download its files with: consort sweep results get " +
 				s.Name}
 	}
+	if err := r.checkAttachedSweep(s, origin.Step.Project); err != nil {
+		return err
+	}
 	if r.asked.Results != "" {
 		origin.Tasks = nil
 	}

@@ -25,6 +25,9 @@ func (r *scriptRun) outdatedRows(ctx context.Context) (jobs []string, _ error) {
 	}
 	var rows []userapi.SweepRow
 	for row, err := range r.c.SweepRows(ctx, r.asked.Sweep, nil) {
+		if userapi.IsNotFound(err) { // --again for a new sweep
+			return nil, nil
+		}
 		if err != nil {
 			return nil, err
 		}

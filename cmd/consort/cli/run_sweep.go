@@ -304,7 +304,7 @@ func otherChanges(a, b *definition.Definition) (changed []string) {
 func (r *scriptRun) runSweep(ctx context.Context) error {
 	isKnown, err := r.compareWithSweep(ctx)
 	var outdated []string
-	if isRefined := r.onlyFailed && !r.cmd.Flags().Changed("only-failed"); (isKnown || isRefined) && r.account.InPlace == nil {
+	if isRefined := r.onlyFailed && !r.cmd.Flags().Changed("only-failed"); (isKnown || isRefined || r.again && err == nil) && r.account.InPlace == nil {
 		outdated, err = r.outdatedRows(ctx)
 	}
 	if err == nil && (!isKnown || r.flags.dryRun) { // to fetch results needs no site

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/history"
@@ -26,7 +25,7 @@ func (r *scriptRun) compareProjects(s *userapi.Sweep) (isReplaced bool, _ error)
 	r.asked.Warnf("Warning: the name %s is in use in another project, which has submitted that sweep from %s. To "+
 		"neither get nor replace that project's rows, choose another name with --name.", s.Name, other.Dir)
 
-	isReplaced = slices.ContainsFunc(r.record.Replacers(s.Name, top), func(other *history.Step) bool { return other.ID == s.ID })
+	isReplaced = r.record.Replacer(s.Name, s.ID, top) != nil
 	if isReplaced && r.cmd.Flags().Changed("only-failed") {
 		return true, errors.New("--only-failed would keep the other project's rows, which have replaced yours")
 	}
@@ -43,18 +42,36 @@ func (a *App) checkSweepNames(ctx context.Context, c *userapi.Client, arguments 
 		}
 		here := realPath(".")
 		record, _ := history.Open(a.stateDir(), here) // "consort status" reports damage
-		for _, other := range slices.Backward(record.Replacers(name, project.Of(here))) {
-			s, err := c.Sweep(ctx, name)
-			if err != nil || s.ID != other.ID {
-				continue // the command itself reports an error
-			}
-			return &advice{
-				fmt.Errorf("%s does not have this project's rows any more, because another project has replaced them "+
-					"from %s", reference, other.Dir),
-				fmt.Sprintf("Submit this project's sweep again, with another --name. If you mean the other project's "+
-					"rows, write %s%s.", definition.SweepScheme, s.ID),
-			}
+		if !record.HasSweep(name) {
+			continue
+		}
+		s, err := c.Sweep(ctx, name)
+		if err != nil {
+			continue // the command itself reports that
+		}
+		if other := record.Replacer(name, s.ID, project.Of(here)); other != nil {
+			return errReplaced(s, other, fmt.Sprintf("write %s%s", definition.SweepScheme, s.ID))
 		}
 	}
 	return nil
+}
+
+// checkAttachedSweep is checkSweepNames for --attach. top is the project that would get the files.
+func (r *scriptRun) checkAttachedSweep(s *userapi.Sweep, top string) error {
+	other := r.record.Replacer(s.Name, s.ID, top)
+	if other == nil && r.attach != s.ID {
+		other = r.record.Replacer(s.Name, s.ID, project.Of(realPath(".")))
+	}
+	if other == nil {
+		return nil
+	}
+	return errReplaced(s, other, "run: consort sweep results get "+s.Name)
+}
+
+func errReplaced(s *userapi.Sweep, by *history.Step, otherwise string) error {
+	return &advice{
+		fmt.Errorf("the sweep %s does not have this project's rows any more, because another project has replaced "+
+			"them from %s", s.Name, by.Dir),
+		"Submit this project's sweep again, with another --name. If you mean the other project's rows, " + otherwise,
+	}
 }

@@ -60,6 +60,9 @@ func TestArrayFillsStoreAtSite(t *testing.T) {
 	u.ok("consort run --name fill --again --array 1 -d local:~/out job", "has completed before")
 	u.wantStore("~/out/z", ".zarray:meta 0:again 1:once 2:again gone0:old gone1:old gone2:old kept:old")
 
+	u.writeArray(":")
+	u.ok("consort run --name fill --again --array 2 -d local:~/out job", "has completed before")
+
 	u.writeArray("echo $i >z/0")
 	u.ok("consort run -d local:~/out job", `has changed these files of a store too: "z/0"`)
 }
@@ -241,4 +244,14 @@ func TestStoreCreatedAgain(t *testing.T) {
 	u.ok(reset + "consort run --name fill --array 0-1 job")
 	u.ok(reset + "consort run --name fill --only-failed job")
 	u.wantStore("z", ".zarray:meta 0:new 1:new")
+}
+
+// The range is part of an array's version, so its tasks can have several versions.
+func TestAgainRunsEveryNamedTask(t *testing.T) {
+	u := atDev(t)
+	u.writeArray("date +%N >run$i")
+	const again = "consort run --name ranges -d ../out --again --array "
+	u.ok(again + "0-2 job; " + again + "0-1 job; cp -r ../out ../before")
+	u.ok(again+"0-2 job; [ $(cat ../out/run2) != $(cat ../before/run2) ]; cp ../out/run2 ../before")
+	u.ok(again+"0 job; cmp ../out/run2 ../before/run2", "1 row")
 }

@@ -41,6 +41,7 @@ func sweepOfTwoProjects(u *user) {
 
 	u.want(125, "cd a; "+plot+"sweep:stars/files", "another project has replaced", "work/b")
 	u.want(125, "cd a; consort run "+scan, "another name", "!--only-failed", "!--without")
+	u.want(125, "cd a; consort run --attach stars", "another project has replaced")
 	u.want(125, "cd a; consort run --only-failed "+scan, "have replaced yours")
 	u.want(125, "cd a; consort run --without d.dat "+scan, "another name")
 	u.want(1, "cd a; consort prov show sweep:stars", "another project has replaced")

@@ -99,18 +99,23 @@ func (r *Record) OtherSubmitter(name, id, top string) *Step {
 	return steps[len(steps)-1]
 }
 
-// Replacers returns the steps of other projects that have replaced the rows of a sweep since the project at top last
-// submitted it.
-func (r *Record) Replacers(name, top string) (replacers []*Step) {
+// HasSweep reports whether any project has submitted a sweep with a name.
+func (r *Record) HasSweep(name string) bool { return r.runsOfSweep(name) != nil }
+
+// Replacer returns the step of another project that has replaced the rows of a sweep since the project at top last
+// submitted that name, or nil. The sweep may have been deleted and created again.
+func (r *Record) Replacer(name, id, top string) (replacer *Step) {
 	own := map[string]*Step{} // by federation
 	for _, s := range r.runsOfSweep(name) {
 		switch last := own[s.Federation]; {
 		case r.isOf(s, top):
 			own[s.Federation] = s
-			replacers = slices.DeleteFunc(replacers, func(other *Step) bool { return other.Federation == s.Federation })
-		case last != nil && (s.HasReplaced || s.ID != last.ID || s.Version != last.Version):
-			replacers = append(replacers, s)
+			if s.ID == id {
+				replacer = nil
+			}
+		case s.ID == id && last != nil && (s.HasReplaced || s.ID != last.ID || s.Version != last.Version):
+			replacer = s
 		}
 	}
-	return replacers
+	return replacer
 }
