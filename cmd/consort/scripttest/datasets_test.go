@@ -252,6 +252,6 @@ func TestAgainRunsEveryNamedTask(t *testing.T) {
 	u.writeArray("date +%N >run$i")
 	const again = "consort run --name ranges -d ../out --again --array "
 	u.ok(again + "0-2 job; " + again + "0-1 job; cp -r ../out ../before")
-	u.ok(again+"0-2 job; [ $(cat ../out/run2) != $(cat ../before/run2) ]; cp ../out/run2 ../before")
+	u.ok(again + "0-2 job; [ $(cat ../out/run2) != $(cat ../before/run2) ]; cp ../out/run2 ../before")
 	u.ok(again+"0 job; cmp ../out/run2 ../before/run2", "1 row")
 }
