@@ -344,6 +344,10 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if r.flags.replace && !r.again && change.Jobs() == 0 {
 		r.notify("No change was found, so no row runs again. To run the rows anyway, add --again.")
 	}
+	if r.again && change.Kept > 0 {
+		r.insist("Warning: --again has kept %s that had not ended yet. If a row has started before your change, repeat "+
+			"the command when the sweep has ended.", countRows(change.Kept))
+	}
 	origin := &r.script.Origin
 	if origin.IsArray {
 		r.arrayNames().write(r.project.Bundle.Definition.Run.Environment[sbatch.ArrayIDVariable], change.Sweep.ID)

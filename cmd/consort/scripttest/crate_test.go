@@ -291,6 +291,11 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 
 	u.ok(in+"PW=qZxaaLmNwPbT consort run --secret PW sh -c 'echo $PW | gzip >z.gz'; "+crateOf+"z.gz", "Set that environment variable")
 	u.ok(in+"PW=qZxaaLmNwPbT consort run --secret PW sh -c 'echo | tee n-$PW >two'; "+crateOf+"two", "Set that environment variable")
+	edited := enter("edited")
+	u.ok(edited+`PW=qZxaaLmNwPbT consort run --secret PW sh -c 'echo x $PW >cfg'; echo more >>cfg
+		consort run sh -c 'wc -l <cfg >fig'; `+crateOf+"fig", "Set that environment variable")
+	u.want(1, edited+"PW=qZxaaLmNwPbT "+crateOf+"fig", "cfg", "the value of the secret PW")
+
 	u.ok(in+"PW=short consort run --secret PW sh -c 'echo 1 >one'; "+crateOf+"one", "Set that environment variable")
 }
 

@@ -255,3 +255,10 @@ func TestAgainRunsEveryNamedTask(t *testing.T) {
 	u.ok(again + "0-2 job; [ $(cat ../out/run2) != $(cat ../before/run2) ]; cp ../out/run2 ../before")
 	u.ok(again+"0 job; cmp ../out/run2 ../before/run2", "1 row")
 }
+
+func TestAgainNamesRunningRows(t *testing.T) {
+	u := atDev(t)
+	const sweep = "--detach --name waits --each n=1 sleep 60{n}"
+	u.ok("consort run " + sweep)
+	u.ok("consort run -q --again "+sweep+"; consort sweep abort waits", "has kept 1 row that had not ended")
+}

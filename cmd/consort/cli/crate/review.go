@@ -133,6 +133,7 @@ const valueOfSecret = "the value of the secret "
 // prepareScanner tells the scanner what the study knows to be private. It also gets the secrets that sites have searched
 // for, because it looks into archives and into the outputs of later steps.
 func (e *Export) prepareScanner() {
+	e.noteEditedOutputs()
 	e.Scanner.Variables = slices.Sorted(maps.Keys(e.unsearched))
 	for _, name := range e.Scanner.Variables {
 		e.Scanner.Known[valueOfSecret+name] = os.Getenv(name)
@@ -149,6 +150,22 @@ func (e *Export) prepareScanner() {
 		}
 	}
 	e.Scanner.Excludes = func(member string) bool { return isExcluded[path.Base(member)] || e.patterns.excludes(named(member)) }
+}
+
+// noteEditedOutputs adds the secrets of the jobs whose outputs the author has edited. The crate lacks these jobs.
+func (e *Export) noteEditedOutputs() {
+	for _, en := range e.chosen {
+		if en.project == nil {
+			continue
+		}
+		for _, p := range en.paths {
+			if made, isOutput := e.Record.At(e.local(p)); isOutput && made.SHA256 != en.SHA256 {
+				for _, variable := range made.Step.Values("secret") {
+					e.unsearched[variable] = true
+				}
+			}
+		}
+	}
 }
 
 // searchLeaks reads every file of a crate. The records and the page repeat commands and names, so a value that was found
