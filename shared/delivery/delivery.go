@@ -50,6 +50,8 @@ type Delivery struct {
 	Received func(path string) Given
 	// IsInProject means that most files in Dir have nothing to do with the job, so they are no leftovers.
 	IsInProject bool
+	// IsOfEarlierJob reports whether a file or a directory can be a leftover. It gets an absolute path. If it is nil, all can.
+	IsOfEarlierJob func(local string) bool
 	// Remembered returns the SHA-256 of an existing file without reading it, or "". It gets an absolute path, and may be
 	// nil. Its answer can only leave a file in place.
 	Remembered func(local string) string

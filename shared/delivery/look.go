@@ -195,7 +195,8 @@ func (r *run) nameLeftovers() {
 			switch {
 			case isUsed[p], r.result.isOutput(p), r.result.isFile(DatabaseOf(p)):
 			case strings.HasPrefix(e.Name(), "."), e.Name() == "__pycache__", filelist.IsDesktopFile(e.Name()):
-			case r.given(p).SHA256 == "" && !r.given(p).IsDir:
+			case r.given(p).SHA256 != "", r.given(p).IsDir:
+			case r.IsOfEarlierJob == nil || r.IsOfEarlierJob(r.local(p)):
 				r.tell(Leftover, r.local(p))
 			}
 		}

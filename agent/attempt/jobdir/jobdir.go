@@ -197,14 +197,6 @@ func (dir Dir) DeleteSecrets() error {
 	return err
 }
 
-// CatchingDirs are empty directories between work/ and a script's files. Scripts write to paths such as ../../figures,
-// which would otherwise land among the files of the agent and of other jobs.
-const CatchingDirs = "_/_/_/_/_/_/_"
-
-// UnnamedDir stands in for a script's Place. No project may have this name: ../work would otherwise lead back to the
-// script's own files.
-const UnnamedDir = "consort-work"
-
 // MaxSearched is how many bytes at the end of a log are searched for the cause of a failure.
 const MaxSearched = 256 << 10
 

@@ -18,6 +18,7 @@ import (
 	"consort/agent/environment"
 	"consort/agent/inplace"
 	"consort/shared/definition"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
 )
@@ -121,8 +122,8 @@ func (e *Ended) Generalize(message string) string {
 		slices.SortFunc(job.Dirs, func(a, b string) int { return len(b) - len(a) })
 	}
 
-	message = strings.ReplaceAll(message, "/work/"+jobdir.CatchingDirs, "/work")
-	message = job.General(strings.ReplaceAll(message, "/work/"+jobdir.UnnamedDir, "/work"))
+	message = strings.ReplaceAll(message, "/work/"+script.CatchingDirs, "/work")
+	message = job.General(strings.ReplaceAll(message, "/work/"+script.UnnamedDir, "/work"))
 	if len(message) > maxMessage {
 		message = usertext.ShortenBytes(message, maxMessage-len("…"))
 	}

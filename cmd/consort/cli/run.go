@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/joblog"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -39,6 +41,8 @@ type scriptRun struct {
 	attach                                  string
 	detach, yes, onlyFailed, update, resend bool
 
+	news     *news.Reporter
+	logTail  joblog.Tail
 	script   *ownscript.Script
 	project  *solve.Project
 	job      userapi.Submission // its resources and settings
@@ -53,6 +57,7 @@ type scriptRun struct {
 	staysPlain bool
 
 	options       []history.Option // as they were typed
+	fromFile      []string         // the names of the options that consort.toml has added
 	isOthersSweep bool             // another project has submitted the stored sweep
 	record        *history.Record
 
@@ -73,6 +78,9 @@ tracks, the outputs of your earlier jobs, and every file named on the command li
 are not uploaded again. Dependencies come from the script's PEP 723 metadata, or from a file such as pyproject.toml,
 requirements.txt or environment.yml. An argument consort:JOB/RESULT is replaced by the path of that result, and
 sweep:NAME/RESULT by one path for each row.
+
+The table [run] of consort.toml, at the top of the project, has defaults for --with, --without, --packages, --site and
+the resources. Facts about the project are printed when they are new, after a failure, and with --dry-run.
 
 The command shows the job's log, and then downloads its new and changed files, even after a failure. A file that you have
 edited meanwhile is kept, and files that are replaced move to .consort-replaced. Hidden files, code and files
@@ -220,6 +228,11 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 	if err := r.checkFlags(); err != nil {
 		return err
 	}
+	r.openNews()
+	defer r.news.Save()
+	if err := r.applyProjectOptions(); err != nil {
+		return err
+	}
 	if err := r.readSettings(); err != nil {
 		return err
 	}
@@ -286,8 +299,6 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	}
 	asked := &r.asked
 	asked.Key = r.key.Public()
-	asked.Notef = once(r.notify)
-	asked.Warnf = once(r.insist)
 	asked.StateDir = filepath.Dir(r.loginsFile())
 	asked.IsConfirmed = r.yes
 	asked.IsRepeatable = r.flags.reuse || r.flags.key != ""
@@ -321,6 +332,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	if err := r.readRows(ctx); err != nil {
 		return err
 	}
+	r.leaveResourcesToRows()
 	if r.script, err = ownscript.Read(ctx, *asked); err != nil {
 		return err
 	}

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
-	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -20,23 +19,12 @@ import (
 // errScriptChanged means that the command begins again with what is left of the script.
 var errScriptChanged = errors.New("the script has changed")
 
-// once returns a way to print that does not repeat itself when the command begins again.
-func once(show func(format string, args ...any)) func(format string, args ...any) {
-	var said sync.Map
-	return func(format string, args ...any) {
-		text := fmt.Sprintf(format, args...)
-		if _, isSaid := said.LoadOrStore(text, true); !isSaid {
-			show("%s", text)
-		}
-	}
-}
-
 func (r *scriptRun) beginAgain(warning string, leftOut []string, err error) error {
 	if err != nil {
 		return err
 	}
 	if leftOut != nil {
-		r.insist("%s: %s", warning, project.Some(leftOut))
+		r.news.Say(news.Urgent(warning), leftOut...)
 	}
 	return errScriptChanged
 }
@@ -99,7 +87,7 @@ func (r *scriptRun) fitOlder(what string) error {
 	}
 	r.unsealFor(what)
 	if r.account.Slurm != nil {
-		r.insist("Warning: %s needs an upgrade. Until then, a job script's time limit, signals and environment "+
+		r.news.Warnf("Warning: %s needs an upgrade. Until then, a job script's time limit, signals and environment "+
 			"differ from what sbatch would give it.", what)
 	}
 	leftOut, err := r.script.FitOlderSite()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
@@ -26,13 +27,18 @@ type scriptFiles struct {
 	mu       sync.Mutex
 	said     map[fileTopic][]string // paths by what is said about them
 	withheld []receive.Withheld
+
+	firstFailed *userapi.Job // of the rows
 }
 
 // fileTopic is the beginning of a line that lists files.
 type fileTopic struct {
 	text      string
 	isWarning bool // the line is printed even with --quiet
+	isFact    bool // the line is printed only for paths that are new to the user
 }
+
+func factTopic(text string) fileTopic { return fileTopic{text: "Warning: " + text, isFact: true} }
 
 func warningTopic(text string) fileTopic { return fileTopic{text: "Warning: " + text, isWarning: true} }
 
@@ -49,15 +55,27 @@ func (f *scriptFiles) finish(ctx context.Context) {
 			"ignores: %v", f.origin.Step.ID, err)
 	}
 
+	written := topicOf(delivery.Written)
+	identical := topicOf(delivery.Identical)
 	byText := func(a, b fileTopic) int { return strings.Compare(a.text, b.text) }
 	for _, topic := range slices.SortedFunc(maps.Keys(f.said), byText) {
-		slices.SortFunc(f.said[topic], sweep.CompareNames)
-		show := f.notify
-		if topic.isWarning {
-			show = f.insist
+		paths := f.pathsOf(topic)
+		switch {
+		case topic == identical && f.said[written] != nil: // they share a line
+		case topic == written && f.said[identical] != nil:
+			f.notify("%s: %s; %s: %s", topic.text, project.Some(paths), delivery.Identical, project.Some(f.pathsOf(identical)))
+		case topic.isFact:
+			f.news.Say(news.Topic{Text: topic.text, IsUrgent: true, IsAside: true}, paths...)
+		case topic.isWarning:
+			f.insist("%s: %s", topic.text, project.Some(paths))
+		default:
+			f.notify("%s: %s", topic.text, project.Some(paths))
 		}
-		show("%s: %s", topic.text, project.Some(slices.Compact(f.said[topic]))) // tasks can share files
 	}
+}
+
+func (f *scriptFiles) pathsOf(topic fileTopic) []string {
+	return slices.Compact(slices.SortedFunc(slices.Values(f.said[topic]), sweep.CompareNames)) // tasks can share files
 }
 
 // insist prints a line even with --quiet, because it is about files that are missing, cut or out of date.
@@ -69,8 +87,10 @@ func (a *App) insist(format string, args ...any) {
 func topicOf(o delivery.Outcome) fileTopic {
 	text := o.String()
 	switch o {
-	case delivery.BesideEdited, delivery.BesideProtected, delivery.Leftover, delivery.KeptChanged:
+	case delivery.BesideEdited, delivery.BesideProtected, delivery.KeptChanged:
 		return warningTopic(text)
+	case delivery.Leftover:
+		return factTopic(text)
 	}
 	return fileTopic{text: strings.ToUpper(text[:1]) + text[1:]}
 }
@@ -96,12 +116,16 @@ func (f *scriptFiles) sayReport(report receive.Report) {
 		}
 	}
 	for _, w := range report.Withheld {
-		f.say(fileTopic{text: "Not downloaded, because " + w.Why}, w.Local)
+		f.say(fileTopic{text: "Not downloaded, because " + w.Why, isWarning: true}, w.Local)
 	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.withheld = append(f.withheld, report.Withheld...)
+	for _, w := range report.Withheld {
+		if w.Why != receive.WhyOptions {
+			f.withheld = append(f.withheld, w)
+		}
+	}
 }
 
 // list returns the outputs of a job, with names that are possible in dir.

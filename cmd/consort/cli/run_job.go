@@ -159,9 +159,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 			return err
 		}
 	}
-	if r.script != nil {
-		r.script.AdviseOnList(job)
-	}
+	r.explainFailure(ifFailed(job), origin)
 	if r.python != nil && job.Phase != string(uws.Archived) { // Python reports a failure of the script itself
 		return nil
 	}

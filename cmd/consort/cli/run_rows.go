@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
 	"consort/shared/userapi"
@@ -77,10 +78,11 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 		return nil
 	}
 	if cmp.Or(ends...) == nil {
-		r.notify("Show the sweep's table with: consort sweep table %s", name)
+		r.news.Say(news.Aside("Show the sweep's table with: consort sweep table " + name))
 		return nil
 	}
 
+	r.explainFailure(back.firstFailed, origin)
 	first, _ := errors.AsType[scriptStatus](cmp.Or(ends...))
 	for _, end := range ends {
 		status, isOfScript := errors.AsType[scriptStatus](end)
@@ -140,15 +142,13 @@ func (f *scriptFiles) fetchRows(ctx context.Context) ([]error, error) {
 			return err
 		}
 		ends[i] = endOfScript(job)
-		if f.script != nil {
-			report(func() { f.script.AdviseOnList(job) })
-		}
+		report(func() { f.firstFailed = cmp.Or(f.firstFailed, ifFailed(job)) })
 		return f.origin.NoteRow(ctx, f.c, rows[i], job, dirs[i])
 	})
 	return ends, err
 }
 
-var earlierRows = warningTopic("these directories contain files from earlier jobs, which are not results of this sweep")
+var earlierRows = factTopic("these directories contain files from earlier jobs, which are not results of this sweep")
 
 // nameOtherRows reports the folders of an earlier sweep for which this sweep has no row.
 func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {

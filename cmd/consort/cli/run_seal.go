@@ -56,7 +56,7 @@ func (r *scriptRun) isStored(ctx context.Context, b *definition.Bundle) (bool, e
 func (r *scriptRun) unsealFor(what string) {
 	if r.project.Bundle.Definition.IsSealed() {
 		r.staysPlain = true
-		r.asked.Notef("A crate of this job will show the names of all uploaded files, even unread ones, because "+
+		r.news.Notef("A crate of this job will show the names of all uploaded files, even unread ones, because "+
 			"%s needs an upgrade.", what)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
 	"consort/shared/ids"
@@ -23,6 +24,9 @@ import (
 // The user is asked before more than this is sent.
 const largeBytes, largeCount = 100e6, 5000
 
+// noticedBytes is the size of an upload that takes long enough to be announced.
+const noticedBytes = 10e6
+
 func (r *scriptRun) makeProject(ctx context.Context) (err error) {
 	var update *solve.Update
 	if r.update {
@@ -33,7 +37,7 @@ func (r *scriptRun) makeProject(ctx context.Context) (err error) {
 		return err
 	}
 	if r.script.Batch != nil && r.account.Slurm == nil && r.job.Settings.RunLimit == nil {
-		r.asked.Notef("Warning: the script has no #SBATCH --time, so its time limit is one hour, not the " +
+		r.news.Notef("Warning: the script has no #SBATCH --time, so its time limit is one hour, not the " +
 			"partition's default.")
 	}
 	return r.seal(ctx)
@@ -155,7 +159,7 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 		return nil
 	}
 	if len(files) == 0 {
-		r.notify("Nothing to upload: the server already has all files.")
+		r.news.Say(news.Detail("Nothing to upload: the server already has all files."))
 		return nil
 	}
 	slices.SortFunc(files, func(a, b filelist.Entry) int { return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Path, b.Path)) })
@@ -168,11 +172,14 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 	if files.Size() > largeBytes || len(files) > largeCount {
 		doubt = cmp.Or(doubt, "uploads over 100 MB or 5,000 files need confirmation")
 	}
+	isFirst := len(r.record.Steps()) == 0
 	switch {
 	case r.flags.dryRun:
 		r.notify("This command would upload %s", what)
 	case doubt == "" || r.yes:
-		r.notify("Uploading %s", what)
+		if files.Size() > noticedBytes || isFirst {
+			r.notify("Uploading %s", what)
+		}
 	case !r.canAsk() || !r.agrees(ctx, "This command would upload "+what+"; "+doubt+". Continue?"):
 		return &advice{fmt.Errorf("this command would upload %s; %s", what, doubt),
 			"Nothing was uploaded. Leave files out with --without PATTERN, or confirm with --yes."}

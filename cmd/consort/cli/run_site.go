@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -102,8 +103,8 @@ func (r *scriptRun) readSiteFlags() (err error) {
 	conda, condaErr := a.MustBePath(a.Conda)
 	a.Conda = cmp.Or(strings.TrimPrefix(conda, a.Name+":"), a.Conda)
 	if a.Results, err = a.MustBePath(r.asked.Results); a.Results != "" {
-		r.notify("The new files stay in %s, where later jobs can read them. They are not stored among the job's "+
-			"results.", r.asked.Results)
+		r.news.Say(news.Aside("The new files stay in " + r.asked.Results + ", where later jobs can read them. They " +
+			"are not stored among the job's results."))
 		r.asked.Results = ""
 	}
 	if strings.Contains(a.Results, "{") {

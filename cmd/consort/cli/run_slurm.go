@@ -63,6 +63,7 @@ func (r *scriptRun) readSlurmFlags(ctx context.Context) error {
 func (r *scriptRun) applySlurmOptions(ctx context.Context) error {
 	s := r.script
 	r.flags.dryRun = r.flags.dryRun || s.Switches["test-only"]
+	r.news.IsDryRun = r.flags.dryRun
 	r.job.Settings.After = append(r.job.Settings.After, s.After...)
 	if err := r.awaitNamesakes(ctx); err != nil {
 		return err
@@ -73,7 +74,7 @@ func (r *scriptRun) applySlurmOptions(ctx context.Context) error {
 			"only once, and cannot be submitted twice")
 	}
 	if r.job.Settings.After != nil && s.Account.InPlace == nil && len(s.References()) == 0 {
-		r.notify("Warning: the job gets a copy of the project as it is now, without the outputs of the jobs that " +
+		r.news.Notef("Warning: the job gets a copy of the project as it is now, without the outputs of the jobs that " +
 			"it waits for. To pass files between jobs, run all of them with --chdir, or name the files as " +
 			"consort:JOB/files.")
 	}
@@ -105,11 +106,11 @@ func (r *scriptRun) trySlurm(ctx context.Context) error {
 	answer, err := r.askSite(ctx, r.script.SlurmTrial())
 	switch {
 	case err != nil:
-		r.asked.Warnf("Warning: sbatch could not check the options: %v", err)
+		r.news.Insistf("Warning: sbatch could not check the options: %v", err)
 	case answer.Refused:
 		return errors.New("sbatch: " + answer.Verdict)
 	case r.flags.dryRun || strings.Contains(answer.Verdict, "failure"):
-		r.asked.Warnf("sbatch --test-only: %s", answer.Verdict)
+		r.news.Insistf("sbatch --test-only: %s", answer.Verdict)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 		return nil
 	}
 	if err := r.record.Include(r.script.Places()...); err != nil {
-		r.asked.Notef("Warning: %v", err)
+		r.news.Notef("Warning: %v", err)
 	}
 	sources := r.script.Sources(ctx, r.record)
 	r.prepareStep(ctx)
@@ -22,13 +22,13 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 	stored, err := r.c.StoreSources(ctx, r.job.Definition, sources)
 	if userapi.IsNotFound(err) {
 		if sources.Files != nil {
-			r.asked.Notef("Warning: the server needs an upgrade to record which jobs have produced the uploaded files.")
+			r.news.Notef("Warning: the server needs an upgrade to record which jobs have produced the uploaded files.")
 		}
 		return nil
 	}
 
 	if isLastingRefusal(err) {
-		r.asked.Warnf("Warning: the provenance will not record which commit and jobs the uploaded files come from: %v", err)
+		r.news.Warnf("Warning: the provenance will not record which commit and jobs the uploaded files come from: %v", err)
 		return nil
 	}
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 
 	r.job.Sources = stored.ID
 	for _, warning := range stored.Warnings {
-		r.asked.Warnf("Warning: %s", warning)
+		r.news.Warnf("Warning: %s", warning)
 	}
 	return nil
 }

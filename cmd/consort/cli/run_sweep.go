@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
@@ -54,7 +55,7 @@ func (r *scriptRun) readEach(ctx context.Context, text string) error {
 	if !strings.HasPrefix(values, "@") {
 		doubt, err := r.asked.Rows.AddValues(ctx, name, values)
 		if doubt != "" {
-			r.notify("Warning: %s", doubt)
+			r.news.Notef("Warning: %s", doubt)
 		}
 		return err
 	}
@@ -204,7 +205,7 @@ func (r *scriptRun) makeNextVersion(
 		isSame = false
 	}
 	if isSame && aside != nil {
-		r.asked.Warnf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
+		r.news.Insistf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
 			"--only-failed: %s", project.Some(aside))
 	}
 	if isSame || !r.flags.replace {
@@ -253,7 +254,7 @@ func (r *scriptRun) tryToKeepRows(ctx context.Context, earlier *definition.Bundl
 	r.notify("No row has read these changed files, so the completed rows stay, and other rows get the new versions: %s",
 		project.Some(unread.All()))
 	if added := slices.DeleteFunc(differing, unread.Has); len(added) > 0 {
-		r.asked.Warnf("Warning: the completed rows have run without these files, which other rows get; if the script "+
+		r.news.Insistf("Warning: the completed rows have run without these files, which other rows get; if the script "+
 			"looks for them, add --again: %s", project.Some(added))
 	}
 	return nil
@@ -384,9 +385,10 @@ func (r *scriptRun) sayGrant(change *userapi.SweepChange) {
 	d := r.project.Bundle.Definition
 	asked, _ := d.Resources(fieldValues(r.job.Fields))
 	if change.Jobs() > 0 && r.script.Rows.FirstResources() == nil {
-		r.notify("Each row requests %s.", r.grantText(&userapi.Job{
+		grant := r.grantText(&userapi.Job{
 			Resources:       userapi.Resources{Cores: asked.Cores, Tasks: asked.Tasks, MemoryBytes: asked.MemoryBytes},
 			RunLimitSeconds: *cmp.Or(r.job.Settings.RunLimit, new(int64(d.Duration.Default.Std().Seconds()))),
-		}))
+		})
+		r.news.Say(news.Aside("Each row requests " + grant + "."))
 	}
 }

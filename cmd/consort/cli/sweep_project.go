@@ -22,7 +22,7 @@ func (r *scriptRun) compareProjects(s *userapi.Sweep) (isReplaced bool, _ error)
 	if other == nil {
 		return false, nil
 	}
-	r.asked.Warnf("Warning: the name %s is in use in another project, which has submitted that sweep from %s. To "+
+	r.news.Insistf("Warning: the name %s is in use in another project, which has submitted that sweep from %s. To "+
 		"neither get nor replace that project's rows, choose another name with --name.", s.Name, other.Dir)
 
 	isReplaced = r.record.Replacer(s.Name, s.ID, top) != nil

@@ -23,7 +23,7 @@ import (
 
 // scriptNest returns the path of a script's files below work/.
 func scriptNest(s *definition.Script) string {
-	return path.Join(jobdir.CatchingDirs, cmp.Or(s.Place, jobdir.UnnamedDir))
+	return path.Join(script.CatchingDirs, cmp.Or(s.Place, script.UnnamedDir))
 }
 
 // spreadAbove moves the rest of a script's project from script.AboveDir to its places. collectAbove is the reverse.
@@ -126,7 +126,7 @@ func moveWithin(root *os.Root, from, to string, isDir bool) error {
 func noteNamesOfNest(e *workspace.Ended, outputs []job.Output) {
 	var named []string
 	for _, f := range outputs {
-		if strings.Contains(path.Base(f.Path), jobdir.UnnamedDir) {
+		if strings.Contains(path.Base(f.Path), script.UnnamedDir) {
 			named = append(named, strconv.Quote(script.ResultPath("", f.Path)))
 		}
 	}

@@ -2,7 +2,9 @@ package history
 
 import (
 	"cmp"
+	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 )
@@ -74,6 +76,18 @@ func (r *Record) At(path string) (Product, bool) {
 		return *all[len(all)-1], true
 	}
 	return Product{}, false
+}
+
+// HasOutputsAt reports whether a job has delivered a path without links, or a file below it.
+func (r *Record) HasOutputsAt(path string) bool {
+	isFound := false
+	_ = filepath.WalkDir(path, func(below string, _ fs.DirEntry, _ error) error {
+		if isFound = r.last(below).SHA256 != ""; isFound {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return isFound
 }
 
 func (r *Record) last(path string) Product {

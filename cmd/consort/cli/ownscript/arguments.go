@@ -116,7 +116,7 @@ func (s *Script) readPath(typed string) (string, error) {
 		forSite = filepath.ToSlash(typed)
 	}
 	if forSite != typed {
-		s.note(rewritten, typed+" as "+forSite)
+		s.detail(rewritten, typed+" as "+forSite)
 	}
 
 	s.given = append(s.given, extension.ReplaceAllString(s.relative(forSite), ""))
@@ -180,7 +180,7 @@ func (s *Script) nameArgument(text string, isAsTyped bool) error {
 			s.Origin.Named = append(s.Origin.Named, p)
 		default:
 			if project.LevelsUp(p) > 0 && isAsTyped {
-				s.note(kept, text)
+				s.detail(kept, text)
 			}
 			if err := s.name(p, why); err != nil {
 				return err

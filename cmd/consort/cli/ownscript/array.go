@@ -93,7 +93,7 @@ func (s *Script) checkArrayID(o sbatch.Option) error {
 			"sbatch --dependency=afterok:ID")
 	}
 	if strings.Contains(text, sbatch.ArrayIDVariable) && callsSlurm.MatchString(text) {
-		s.warnf("Warning: Slurm's commands do not know the id in $%s, so a job that depends on it will not wait. "+
+		s.Warnf("Warning: Slurm's commands do not know the id in $%s, so a job that depends on it will not wait. "+
 			"Use $SLURM_JOB_ID for one task, and Consort's commands for the whole array.", sbatch.ArrayIDVariable)
 	}
 	return nil

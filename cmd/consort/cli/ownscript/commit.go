@@ -29,7 +29,7 @@ func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
 	}
 	isModified, err := s.differsFromCommit(ctx, top, inside)
 	if err != nil {
-		s.warnf("Warning: no git commit is recorded for this job, because git could not list the changed files: %v", err)
+		s.Warnf("Warning: no git commit is recorded for this job, because git could not list the changed files: %v", err)
 		return nil
 	}
 	return &userapi.Git{Commit: strings.TrimSpace(string(commit)), Modified: isModified}

@@ -71,7 +71,7 @@ func (s *Script) findDependencies(context.Context) error {
 	var err error
 	d.project.Launcher, err = lists.ParseLauncher(s.Words)
 	if err != nil {
-		s.warnf("Warning: %v, so the command runs unchanged and needs %s to be installed at the site.", err, s.Words[0])
+		s.Warnf("Warning: %v, so the command runs unchanged and needs %s to be installed at the site.", err, s.Words[0])
 	}
 
 	switch {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
@@ -41,7 +42,8 @@ func readWithLists(t *testing.T, c Command, files ...string) (*Script, *strings.
 	t.Setenv("HOME", t.TempDir())
 
 	notes := new(strings.Builder)
-	c.Notef = func(format string, args ...any) { fmt.Fprintf(notes, format+"\n", args...) }
+	c.Reporter = news.New(func(line string) { fmt.Fprintln(notes, line) })
+	c.IsDryRun = true
 	c.Dir = filepath.Join(top, "paper", "scripts")
 	c.Key = "ed25519:" + strings.Repeat("A", 43)
 	if c.Account == nil {
@@ -193,23 +195,21 @@ func TestListsAreNotDelivered(t *testing.T) {
 }
 
 func TestMessagesAboutLists(t *testing.T) {
-	var warnings string
-	c := Command{Warnf: func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) }}
-	s, notes := readWithLists(t, c, "requirements.txt=-e .", "pyproject.toml")
+	s, notes := readWithLists(t, Command{}, "requirements.txt=-e .", "pyproject.toml")
 	s.dependencies.used = s.dependencies.plans[0]
 	list, err := s.readList(t.Context(), s.dependencies.used)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.reportLists(list)
-	s.AdviseOnList(&userapi.Job{Error: &userapi.Error{Message: "sh: 1: casa: not found"}})
-	if strings.Contains(notes.String(), "Not used") || !strings.Contains(warnings, "--packages none") {
-		t.Errorf("want no unused list in %q, and --packages none in %q", notes, warnings)
+	s.AdviseOnList()
+	if strings.Contains(notes.String(), "Not used") || !strings.Contains(notes.String(), "--packages none") {
+		t.Errorf("got %q, want no unused list, and --packages none", notes)
 	}
 
-	s, notes = readWithLists(t, c, "requirements.txt")
+	s, notes = readWithLists(t, Command{}, "requirements.txt")
 	definitionOf(t, s)
-	if strings.Contains(notes.String(), "Not used") || !strings.Contains(warnings, "cannot be used") {
-		t.Errorf("want the failed list in %q, and not in %q", warnings, notes)
+	if strings.Contains(notes.String(), "Not used") || !strings.Contains(notes.String(), "cannot be used") {
+		t.Errorf("got %q, want the list as failed, and not as unused", notes)
 	}
 }

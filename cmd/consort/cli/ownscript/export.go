@@ -106,7 +106,7 @@ func (s *Script) warnOfVariables(isNamed map[string]bool, isUntrusted bool) {
 	if s.IsJobScript {
 		option = "--export=ALL," + names[0]
 	}
-	s.warnf("Warning: the job starts in a new login environment, without these variables from your shell: %s. Set "+
+	s.Warnf("Warning: the job starts in a new login environment, without these variables from your shell: %s. Set "+
 		"them in the script, or pass them with an option such as %s", project.Some(names), option)
 }
 

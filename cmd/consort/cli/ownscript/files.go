@@ -85,7 +85,7 @@ func (s *Script) readWith(context.Context) error {
 				"list it in requirements.txt or use --packages current", typed)
 		}
 		if filepath.IsAbs(expanded) {
-			s.note(rewritten, typed+" as "+s.relative(expanded))
+			s.detail(rewritten, typed+" as "+s.relative(expanded))
 		}
 		for _, p := range found {
 			if err := s.name(p, selection.With); err != nil {
@@ -104,7 +104,7 @@ func (s *Script) selectFiles(ctx context.Context) error {
 		Script: s.main, Image: s.Image, Sweep: s.Sweep, Checkpoints: s.Origin.Checkpoints, Own: s.Own, Secret: s.Secret,
 		OnlyNamed: s.OnlyNamed, SkipsNotebooks: s.SkipsNotebooks, IsConfirmed: s.IsConfirmed, IsRepeatable: s.IsRepeatable,
 		Produced: s.Origin.Products, CommandID: s.Origin.CommandID, Main: s.Origin.Main,
-		Hashes: s.Origin.Hashes, Notef: s.Notef,
+		Hashes: s.Origin.Hashes, News: s.Reporter,
 	}
 	if s.Account.InPlace == nil {
 		request.Imported = s.importedFiles()

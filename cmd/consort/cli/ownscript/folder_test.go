@@ -1,7 +1,6 @@
 package ownscript
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path"
@@ -9,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 )
@@ -58,7 +58,8 @@ func (p *testProject) read(c Command) (*Script, error) {
 	c.StateDir = p.home + "/state"
 	c.Account = new(Account)
 	c.Resources = map[string]string{}
-	c.Notef = func(format string, args ...any) { p.notes += fmt.Sprintf(format, args...) + "\n" }
+	c.Reporter = news.New(func(line string) { p.notes += line + "\n" })
+	c.IsDryRun = true
 	return Read(p.Context(), c)
 }
 

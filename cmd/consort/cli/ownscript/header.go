@@ -61,6 +61,23 @@ func (j *jobScript) refuse(o sbatch.Option, why any) error {
 	return fmt.Errorf("%s, %w", j.name, o.Errorf("%v", why))
 }
 
+// HasJobHeader reports whether the script of a command has lines for a batch system, or is a file at a site.
+func HasJobHeader(dir project.Dir, words []string) bool {
+	s := &Script{Command: Command{Words: words}}
+	s.Origin.Here = dir.Here
+	name := s.typedScript()
+	if name == "" {
+		return LooksLikeSitePath(words[0])
+	}
+
+	text, err := project.ReadStart(dir.Local(dir.Relative(name)), MaxSource)
+	if err != nil || hashindex.PlatformOf(text) != "" { // readHeader reports the error
+		return false
+	}
+	header, err := sbatch.Parse(string(text))
+	return err != nil || header.Options != nil || header.Skipped != nil || header.Foreign != nil
+}
+
 // readHeader finds the script's text, and reads its #SBATCH lines.
 func (s *Script) readHeader(context.Context) (err error) {
 	j := &s.job

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/selection"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -135,7 +135,7 @@ func (s *Script) readPlace(context.Context) error {
 	}
 
 	if o != nil && o.Line == 0 {
-		s.warnf("Warning: %s is a relative path, so the job runs in a copy of the project. To run in a directory "+
+		s.Warnf("Warning: %s is a relative path, so the job runs in a copy of the project. To run in a directory "+
 			"on the cluster, write SITE:/path.", o)
 	}
 	if o != nil && path.Clean(o.Value) != "." {
@@ -252,7 +252,7 @@ func (s *Script) noteUnsent(typed string) {
 	}
 }
 
-var ofCluster = selection.Urgent("Warning: the job uses the cluster's versions of these files; to upload your local versions, " +
+var ofCluster = news.Urgent("Warning: the job uses the cluster's versions of these files; to upload your local versions, " +
 	"name them with --with")
 
 func (s *Script) beginCommandInPlace() error {

@@ -6,10 +6,9 @@ import (
 	"path"
 	"slices"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
-	"consort/shared/lazyregexp"
-	"consort/shared/userapi"
 )
 
 // listError is the reason why the dependencies of a file cannot be provided.
@@ -33,11 +32,11 @@ func (s *Script) warnOfFailure(failed plan, err error) {
 	switch used := s.dependencies.used.File; {
 	case !hasFailed:
 	case used == "":
-		s.warnf("Warning: the dependencies in %s cannot be used: %v", failed.File, failure.cause)
-		s.warnf("The job runs with the software that the site has installed. To skip the dependency list next "+
+		s.Insistf("Warning: the dependencies in %s cannot be used: %v", failed.File, failure.cause)
+		s.Insistf("The job runs with the software that the site has installed. To skip the dependency list next "+
 			"time, add --packages %s.", NoPackages)
 	default:
-		s.warnf("Warning: the job gets the dependencies in %s, because %s cannot be used: %v", used, failed.File, failure.cause)
+		s.Insistf("Warning: the job gets the dependencies in %s, because %s cannot be used: %v", used, failed.File, failure.cause)
 	}
 }
 
@@ -61,47 +60,43 @@ func (s *Script) reportLists(list *lists.List) {
 	advice := "To choose a list, add --packages FILE."
 	switch {
 	case s.Image != "":
-		s.Notef("Dependencies: the image %s.", s.Image)
+		s.Say(news.Detail("Dependencies: the image " + s.Image + "."))
 		advice = "The image must contain all packages."
 	case s.Packages == NoPackages:
 		return
 	case d.used.Source == lists.Current:
-		s.Notef("Dependencies: the active environment, %s.", lists.ActivePrefix())
+		s.Say(news.Aside("Dependencies: the active environment, " + lists.ActivePrefix() + "."))
 	case used != nil:
-		s.Notef("Dependencies: %s.", project.Some(used))
+		s.Say(news.Aside("Dependencies: " + project.Some(used) + "."))
 	case s.whyNoList() != "":
 		advice = "The reason is that " + s.whyNoList() + ". To install dependencies as well, add --packages FILE."
 	case d.hasList: // a warning explains why the job lacks it
 	case len(unused) > 0:
-		s.Notef("No dependency list was chosen, so %s", withoutList)
+		s.Say(news.Aside("No dependency list was chosen, so " + withoutList))
 	default:
-		s.Notef("No dependency list was found, so %s", withoutList)
+		s.Say(news.Detail("No dependency list was found, so " + withoutList))
 	}
 
 	if len(unused) > 0 {
-		s.Notef("Not used: %s. %s", project.Some(unused), advice)
+		s.Say(news.Aside("Not used: " + project.Some(unused) + ". " + advice))
 	}
 	isNewlyFound := used != nil && s.Packages == "" && d.fallback.File == ""
 	if isNewlyFound && s.mayUseLogin() {
-		s.Notef("To use the login environment of your site instead, add --packages %s.", NoPackages)
+		s.Say(news.Aside("To use the login environment of your site instead, add --packages " + NoPackages + "."))
 	}
 }
 
 const withoutList = "the job uses the site's software. To use your active conda or virtual environment, add " +
 	"--packages current."
 
-var lacksSoftware = lazyregexp.New(`ModuleNotFoundError|ImportError|No module named|no package called|` +
-	`(: |command )not found|could not be (started|found)|exit code 127|No such file or directory: '[\w-]+'`)
-
-// AdviseOnList names the way back to the site's software, if a job lacks something with a list that the user did not choose.
-func (s *Script) AdviseOnList(job *userapi.Job) {
-	file := s.dependencies.used.File
-	if job.Error == nil || file == "" || !s.usesNewList() {
-		return
-	}
-	if lacksSoftware.MatchString(job.Error.Message) {
-		s.warnf("The job ran with the dependencies in %s. Add the missing package there, or use the site's "+
-			"software with --packages %s.",
-			file, NoPackages)
+// AdviseOnList says how to give a job the package or the program that it has lacked.
+func (s *Script) AdviseOnList() {
+	switch file := s.dependencies.used.File; {
+	case file != "" && file != lists.Current.File:
+		s.Insistf("The job ran with the dependencies in %s. Add the missing package there, or use the site's "+
+			"software with --packages %s.", file, NoPackages)
+	case file == "" && s.Image == "" && s.whyNoList() == "" && !s.dependencies.hasList:
+		s.Insistf("The job ran with the site's software. List the missing package in requirements.txt or " +
+			"environment.yml, or give the job your active environment with --packages current.")
 	}
 }

@@ -30,7 +30,7 @@ func (s *Script) warnOfKeys(context.Context) error {
 
 	if exposed != nil {
 		slices.Sort(exposed)
-		s.warnf("Warning: these files are uploaded, and seem to contain a password or key in a URL: %s. Move the "+
+		s.Warnf("Warning: these files are uploaded, and seem to contain a password or key in a URL: %s. Move the "+
 			"credential to ~/.netrc, or add --without FILE.", project.Some(exposed))
 	}
 	return nil
@@ -60,11 +60,11 @@ func (s *Script) variablesOf(ctx context.Context, list *lists.List) map[string]s
 
 	all := strings.Join(names, ", ")
 	if why := s.whyPrivate(ctx, list.VariablesFile); why != "" {
-		s.warnf("Warning: the job does not get the variables of %s, because %s: %s. Pass them with --env or --secret.",
+		s.Warnf("Warning: the job does not get the variables of %s, because %s: %s. Pass them with --env or --secret.",
 			list.VariablesFile, why, all)
 		return nil
 	}
-	s.warnf("These variables from %s are stored with the job, and their values are not encrypted: %s", list.VariablesFile, all)
+	s.Warnf("These variables from %s are stored with the job, and their values are not encrypted: %s", list.VariablesFile, all)
 	return list.Variables
 }
 

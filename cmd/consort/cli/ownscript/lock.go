@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/packages"
@@ -100,7 +101,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 	own := &solve.Project{
 		Dir:     s.Origin.Here,
 		Root:    s.local(strings.Repeat("../", s.Origin.ProjectLevels)),
-		Note:    func(text string) { s.Notef("%s", text) },
+		Note:    func(text string) { s.Say(news.Aside(text)) },
 		Python:  list.Python,
 		Lists:   list.Exports,
 		Earlier: s.Earlier,

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition/starter"
 	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
@@ -106,7 +106,7 @@ func (s *Script) sourcedBy(text string, roots []string) (paths []string) {
 	return paths
 }
 
-var unknownSource = selection.Urgent("Warning: if the script sources these files from the project, add them with --with")
+var unknownSource = news.Urgent("Warning: if the script sources these files from the project, add them with --with")
 
 // isHiddenUnasked reports whether a path has a hidden name that the command does not spell out.
 func (s *Script) isHiddenUnasked(p string) bool {

@@ -23,10 +23,12 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/cmd/consort/cli/selection"
@@ -38,9 +40,12 @@ import (
 
 // Command is what a user has asked for.
 type Command struct {
+	*news.Reporter
+
 	Dir                  string   // the current folder, as the shell calls it
 	Words                []string // the script and its arguments
 	With, Without, Fetch []string
+	ProjectWithout       []string // those of Without that come from consort.toml, and need not match a file
 	Software             []string
 	Packages             string // a file with their list, "current" or NoPackages; empty: it is looked for
 	Image                string // a SIF file, in place of packages
@@ -50,9 +55,7 @@ type Command struct {
 	Rows                 Rows
 	Parts                Parts
 	Own                  []fs.FileInfo // files that belong to the command and not to the script, such as its log
-	Notef                func(format string, args ...any)
-	Warnf                func(format string, args ...any) // also prints with --quiet; nil: Notef
-	Secret               []fs.FileInfo                    // keys and tokens, which are never sent
+	Secret               []fs.FileInfo // keys and tokens, which are never sent
 	Account              *Account
 	Resources            map[string]string // by definition.ResourceKeys; #SBATCH lines add to them
 
@@ -137,7 +140,7 @@ type Script struct {
 	isNamed  map[string]bool // the paths of both that are to be sent
 	selected *selection.List
 	files    *selection.List // that the job gets; a stored sweep can have fewer than are selected
-	notes    selection.Notes
+	notes    news.Notes
 
 	resolved map[string]string        // see withoutLinks
 	realDirs map[string]realDir       // see withoutLinks
@@ -152,7 +155,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 		return nil, err
 	}
 	s := &Script{
-		Command: c, isNamed: map[string]bool{}, notes: selection.Notes{}, source: map[string][]byte{},
+		Command: c, isNamed: map[string]bool{}, notes: news.Notes{}, source: map[string][]byte{},
 		Origin: receive.Origin{Here: here, Started: time.Now(), Fetch: c.Fetch, Sent: map[string]string{}, Code: map[string]bool{}},
 	}
 	s.resolved = map[string]string{}
@@ -161,7 +164,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	s.Origin.SkipsNotebooks = c.SkipsNotebooks
 	s.Origin.IsRepeatable = c.IsRepeatable
 	s.Origin.Results = s.local(s.relative(c.Results))
-	s.Origin.ProjectLevels = project.LevelsUp(s.Origin.Shown(project.Of(here)))
+	s.Origin.ProjectLevels = project.Around(here).Levels
 	s.Origin.Hashes = hashindex.Open(c.StateDir, project.Of(here))
 	defer s.Origin.Hashes.Save()
 
@@ -215,21 +218,21 @@ func (s *Script) exists(p string) bool { return s.dir().Exists(p) }
 
 func (s *Script) isFile(typed string) bool { return s.dir().IsFile(typed) }
 
-func (s *Script) note(topic, p string) { s.notes.Add(selection.Topic{Text: topic}, p) }
+func (s *Script) note(topic, p string) { s.notes.Add(news.Topic{Text: topic}, p) }
 
-func (s *Script) warnf(format string, args ...any) {
-	if s.Warnf == nil {
-		s.Notef(format, args...)
-		return
-	}
-	s.Warnf(format, args...)
-}
+// detail is note for what only --dry-run shows.
+func (s *Script) detail(topic, p string) { s.notes.Add(news.Detail(topic), p) }
+
+// Addable returns the paths of the project that the job gets only with --with.
+func (s *Script) Addable() []string { return s.files.Addable(s.Origin.IsDependencyList) }
 
 func (s *Script) report() {
 	maps.Copy(s.notes, s.files.Notes(s.Origin.IsDependencyList))
-	s.notes.Print(s.Notef, s.warnf)
+	s.SayAll(s.notes)
 	for _, pattern := range s.files.IdlePatterns() {
-		s.Notef("Warning: --without %s matches no file.", shellword.Quote(pattern))
+		if !slices.Contains(s.ProjectWithout, pattern) {
+			s.Notef("Warning: --without %s matches no file.", shellword.Quote(pattern))
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ func (s *Script) leaveToSlurm() error {
 	j := &s.job
 	a := s.Account
 	if j.header.Skipped != nil {
-		s.warnf("Warning: %s, line %d: sbatch ignores #SBATCH lines that are indented or follow a command.",
+		s.Warnf("Warning: %s, line %d: sbatch ignores #SBATCH lines that are indented or follow a command.",
 			j.name, j.header.Skipped[0])
 	}
 

@@ -145,9 +145,9 @@ func (s *Script) chooseInterpreter(typed string, text []byte) error {
 		file = "./" + file
 	}
 	if leavesFolder(typed) && file != typed {
-		s.note(rewritten, typed+" as "+file)
+		s.detail(rewritten, typed+" as "+file)
 	} else if leavesFolder(typed) {
-		s.note(kept, typed)
+		s.detail(kept, typed)
 	}
 	for _, word := range append(words, file) {
 		s.argv = append(s.argv, escape(word))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"consort/cmd/consort/cli/news"
 	"consort/shared/definition"
 	"consort/shared/sbatch"
 	"consort/shared/script"
@@ -123,7 +124,7 @@ func fixedKey(t *testing.T) *userkey.Key {
 // repeatableBundle returns the plain definition of a command, with fixed values in place of its random numbers.
 func repeatableBundle(t *testing.T, c Command) *definition.Bundle {
 	c = withVariables(c, map[string]string{"TARGET": "M {31}", "TOKEN": "hush"})
-	c.Notef = t.Logf
+	c.Reporter = news.New(func(line string) { t.Log(line) })
 	c.Resources = map[string]string{}
 	if c.Account == nil {
 		c.Account = new(Account)

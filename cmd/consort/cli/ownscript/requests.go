@@ -39,7 +39,7 @@ func (s *Script) nameRowFiles(context.Context) error {
 			return err
 		}
 		if filepath.IsAbs(cell[1:]) {
-			s.note(rewritten, cell[1:]+" as "+p)
+			s.detail(rewritten, cell[1:]+" as "+p)
 		}
 	}
 	return nil

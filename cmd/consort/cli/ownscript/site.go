@@ -136,7 +136,7 @@ func (s *Script) readSitePath(text string, mayExpand bool) ([]string, error) {
 	} else if !slices.Contains(s.Account.Paths, recorded) {
 		s.Account.Paths = append(s.Account.Paths, recorded)
 	}
-	s.note("Used in place", text)
+	s.detail("Used in place", text)
 	if !strings.ContainsAny(file, "*?[") {
 		return []string{p}, nil
 	} else if !mayExpand || file != p || s.Rows.template(p) != escape(p) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/cmd/consort/cli/selection"
@@ -37,16 +38,21 @@ func (s *Script) firstScriptInText() string {
 	return ""
 }
 
+var givenToVariations = news.Topic{
+	Text: "Besides the other files of the project, each job starts with these outputs of earlier jobs; if one of them " +
+		"is a checkpoint from which the jobs should not resume, leave it out with --without",
+	IsUrgent: true, IsAside: true,
+}
+
 // ReportProducts names the outputs of earlier jobs that are added. Call it when the files are final.
 func (s *Script) ReportProducts() {
 	added := s.files.Paths(func(_ string, f selection.File) bool { return f.Reason == selection.Produced })
 	switch {
 	case added == nil:
 	case s.files.IsVariation():
-		s.warnf("Besides the other files of the project, each job starts with these outputs of earlier jobs; if "+
-			"one of them is a checkpoint from which the jobs should not resume, leave it out with --without: %s", project.Some(added))
+		s.Say(givenToVariations, added...)
 	default:
-		s.Notef("Also included, because earlier jobs have produced these files: %s", project.Some(added))
+		s.Say(news.Detail("Also included, because earlier jobs have produced these files"), added...)
 	}
 }
 
@@ -60,7 +66,7 @@ func (s *Script) reportOutdated(context.Context) error {
 		}
 	}
 	for job, files := range byJob {
-		s.warnf("Warning: this job gets old versions of code that job %s has rebuilt, because the rebuilt files "+
+		s.Insistf("Warning: this job gets old versions of code that job %s has rebuilt, because the rebuilt files "+
 			"were not downloaded. Download the new versions with: consort run --attach %[1]s %s", job, receive.FetchOptions(files))
 	}
 	return nil

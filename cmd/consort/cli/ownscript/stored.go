@@ -96,11 +96,11 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (c Changes) {
 // KeepStored makes the script take the folder of its stored sweep, with its order. The changes must have no edits.
 func (s *Script) KeepStored(earlier script.Folder, c Changes) {
 	if c.Minor != nil {
-		s.warnf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
+		s.Insistf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
 			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(c.Minor))
 	}
 	if c.added != nil {
-		s.warnf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
+		s.Insistf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
 			s.RerunFlag(), project.Some(slices.Sorted(slices.Values(c.added))))
 	}
 	s.files = s.files.Drop(selection.NotInSweep, slices.Concat(c.added, c.Minor, c.unread))

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"consort/cmd/consort/cli/news"
 )
 
 func TestVanishedFiles(t *testing.T) {
@@ -13,7 +15,7 @@ func TestVanishedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s, err := Read(t.Context(), Command{Dir: dir, Words: []string{"cat", "named"}, Account: new(Account), Notef: t.Logf})
+	s, err := Read(t.Context(), Command{Dir: dir, Words: []string{"cat", "named"}, Account: new(Account), Reporter: news.New(func(string) {})})
 	if err != nil {
 		t.Fatal(err)
 	}

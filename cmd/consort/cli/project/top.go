@@ -7,6 +7,16 @@ import (
 	"consort/shared/delivery"
 )
 
+// OptionsFile is at the top of a project, and has its defaults for "consort run".
+const OptionsFile = "consort.toml"
+
+// Around returns the working directory for an absolute directory without links.
+func Around(here string) Dir {
+	dir := Dir{Here: here}
+	dir.Levels = LevelsUp(dir.Shown(Of(here)))
+	return dir
+}
+
 // RepositoryOf returns the top of the git repository that has a directory, or "".
 func RepositoryOf(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
@@ -29,7 +30,7 @@ func jobOfRow(dir string) (job string, isRow bool) {
 // submit reads the project for a run, and saves the client's record. It returns the uploaded files.
 func (h *scenario) submit(r *playedRun, without []string) script.Folder {
 	c := ownscript.Command{
-		Dir: h.dir, Words: []string{"true"}, Account: new(ownscript.Account), Notef: func(string, ...any) {}, StateDir: h.stateDir,
+		Dir: h.dir, Words: []string{"true"}, Account: new(ownscript.Account), Reporter: news.New(func(string) {}), StateDir: h.stateDir,
 		Results: r.dir, Without: without,
 	}
 	if r.isRow {

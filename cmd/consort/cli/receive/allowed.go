@@ -21,6 +21,7 @@ const (
 	WhyHidden  = "it is hidden"
 	WhyCode    = "it is code, or could be imported as code"
 	WhyOutside = "it is outside the project"
+	WhyOptions = "no job may write the options of a project; to look at the file, use \"consort job results get\""
 )
 
 // Target returns where a stored path of a job is written below dir, or why it is not. The path has no "..".
@@ -32,6 +33,8 @@ func (o *Origin) Target(dir, stored string) (local, why string) {
 	}
 
 	switch {
+	case isOptionsFile(local):
+		return local, WhyOptions
 	case o.isAsked(p):
 	case project.IsHiddenOutput(p) && !o.Checkpoints.Name(p):
 		return local, WhyHidden
@@ -41,6 +44,11 @@ func (o *Origin) Target(dir, stored string) (local, why string) {
 		return local, WhyCode
 	}
 	return local, ""
+}
+
+func isOptionsFile(local string) bool {
+	return strings.EqualFold(filepath.Base(delivery.WithoutLinks(local)), project.OptionsFile) ||
+		strings.EqualFold(filepath.Base(local), project.OptionsFile)
 }
 
 // WrittenPath returns the path under which a script has written a result that goes into dir.

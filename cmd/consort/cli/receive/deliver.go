@@ -109,6 +109,7 @@ func relative(dir, local string) string {
 func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []Withheld, hasCompleted bool) (Report, error) {
 	d.Remembered = o.rememberedHash
 	d.IsInProject = d.Dir == o.Here
+	d.IsOfEarlierJob = o.isOfEarlierJob
 	for _, p := range o.LeftOut {
 		if _, isExtra := o.Sent[p]; d.IsInProject && !isExtra {
 			d.LeftOut = append(d.LeftOut, p)
@@ -126,6 +127,19 @@ func (o *Origin) run(ctx context.Context, d *delivery.Delivery, held []Withheld,
 	o.noteRest(d, report, hasCompleted)
 	o.noteOutputs(d, delivered, err == nil)
 	return report, err
+}
+
+// isOfEarlierJob reports whether a job has delivered a file, or a file in a directory.
+func (o *Origin) isOfEarlierJob(local string) bool {
+	noting.Lock()
+	defer noting.Unlock()
+	return o.Record.HasOutputsAt(delivery.WithoutLinks(local))
+}
+
+// HasDelivered reports whether this job has delivered a path.
+func (o *Origin) HasDelivered(p string) bool {
+	_, isOutput := o.Step.Outputs[delivery.WithoutLinks(o.Local(p))]
+	return isOutput
 }
 
 // given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.

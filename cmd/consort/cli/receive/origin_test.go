@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/delivery"
@@ -29,7 +30,6 @@ func TestWhatComesBack(t *testing.T) {
 		outputs     byPath // contents by stored path
 		want        byPath // contents after the delivery
 		withheld    byPath // reasons
-		leftover    string
 	}{
 		{name: "new file", outputs: byPath{"deep/file": "new"}, want: byPath{"deep/file": "new"}},
 		{name: "changed file", files: "printf old >a", outputs: byPath{"a": "new"}, want: byPath{"a": "new", backup + "a": "old"}},
@@ -97,8 +97,8 @@ func TestWhatComesBack(t *testing.T) {
 			outputs: byPath{"a": "new"}, want: byPath{"a": "old", "out/a": "new", "out/b": absent},
 		},
 		{
-			name: "earlier result", files: "mkdir o; printf old >o/found", command: ownscript.Command{Results: "o"},
-			want: byPath{"o/found": "old"}, leftover: "o/found",
+			name: "the user's file is no earlier result", files: "mkdir o; printf old >o/found", command: ownscript.Command{Results: "o"},
+			want: byPath{"o/found": "old"},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -129,12 +129,8 @@ func TestWhatComesBack(t *testing.T) {
 				t.Errorf("withheld %q, want %q", reasons, c.withheld)
 			}
 
-			leftover := ""
-			for _, local := range report.Paths[delivery.Leftover] {
-				leftover += origin.Shown(local)
-			}
-			if leftover != c.leftover {
-				t.Errorf("reported %q as left over, want %q", leftover, c.leftover)
+			if leftover := report.Paths[delivery.Leftover]; leftover != nil {
+				t.Errorf("reported %q as left over, want nothing, because no job has written these files", leftover)
 			}
 		})
 	}
@@ -167,7 +163,8 @@ func (p *testProject) submit(c ownscript.Command) *receive.Origin {
 	p.Helper()
 	c.Words = strings.Split(strings.ReplaceAll(cmp.Or(strings.Join(c.Words, "\n"), "true"), "~", p.home), "\n")
 	c.Dir, c.StateDir = p.dir, p.home+"/state"
-	c.Account, c.Resources, c.Notef = new(ownscript.Account), map[string]string{}, p.Logf
+	c.Account, c.Resources = new(ownscript.Account), map[string]string{}
+	c.Reporter = news.New(func(line string) { p.Log(line) })
 	s, err := ownscript.Read(p.Context(), c)
 	if err != nil {
 		p.Fatalf("read the command %q: %v", c.Words, err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/definition"
@@ -66,9 +67,9 @@ func (w *walk) settleCheckpoints() error {
 		return nil
 	}
 
-	given := Topic{Text: "The job starts with these files, which match --checkpoint"}
+	given := news.Topic{Text: "The job starts with these files, which match --checkpoint"}
 	if w.IsVariation() {
-		given = Urgent("Each job starts with these files, which match --checkpoint; to start from the beginning " +
+		given = news.Urgent("Each job starts with these files, which match --checkpoint; to start from the beginning " +
 			"instead, leave them out with --without")
 	}
 

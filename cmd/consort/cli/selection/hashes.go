@@ -35,7 +35,7 @@ func (w *walk) hashFiles() error {
 		size += f.Info.Size()
 	}
 	if size > 1e9 {
-		w.Notef("Reading %s to find out which files need uploading.", config.Size(size).Text())
+		w.News.Progressf("Reading %s to find out which files need uploading.", config.Size(size).Text())
 	}
 
 	contents := make([]hashindex.Content, len(unknown))

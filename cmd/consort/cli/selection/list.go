@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
 	"consort/shared/script"
@@ -29,7 +30,7 @@ type List struct {
 
 	sent    map[string]File
 	leftOut map[string]Reason
-	remarks Notes // about paths that are sent
+	remarks news.Notes // about paths that are sent
 
 	skipped       map[string]Reason // paths that were left out, and below which there can be extras
 	emptyMetadata map[string]File   // ignored directories for which isPackageMetadata holds; stored sweeps can have them

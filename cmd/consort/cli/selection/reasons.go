@@ -1,10 +1,10 @@
 package selection
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 )
 
@@ -81,65 +81,45 @@ const (
 	addIt   = "; if the job needs it, add it with --with"
 )
 
-var topics = map[Reason]Topic{
-	Ignored:     {Text: because + "git ignores it" + addIt},
-	Untracked:   {Text: because + "it is above the working directory and not in git" + addIt},
-	Hidden:      {Text: because + "it is hidden" + addIt},
+// omitted returns the topic of paths that few jobs miss. After a failure, Addable names them.
+func omitted(text string) news.Topic {
+	return news.Topic{Text: because + text, IsAside: true, IsByKind: true}
+}
+
+var topics = map[Reason]news.Topic{
+	Ignored:    omitted("git ignores it" + addIt),
+	Untracked:  omitted("it is above the working directory and not in git" + addIt),
+	Hidden:     omitted("it is hidden" + addIt),
+	Notebook:   omitted("a notebook changes whenever it is saved" + addIt),
+	OtherRows:  omitted("these are the results of another sweep; if the job needs them, add them with --with"),
+	ResultsDir: news.Detail(because + "the results are saved there" + addIt),
+	Log:        news.Detail(because + "a growing log file would count as a change to the sweep" + addIt),
+	Home:       news.Detail(because + "a job's home directory can contain credentials" + addIt),
+	Snapshots:  news.Detail(because + "it holds snapshots of a running job" + addIt),
+	OfCommand:  news.Detail(because + "consort run itself reads or writes it; if the job needs it too, add it with --with"),
+
+	Environment: news.Detail(because + "it is a local conda or virtual environment"),
 	BadName:     {Text: because + "its name is not UTF-8, has control characters or is too long"},
 	Special:     {Text: because + "it is a broken or circular symbolic link, a pipe or a device"},
 	Secret:      {Text: because + "it contains your key or a token"},
-	OfCommand:   {Text: because + "consort run itself reads or writes it; if the job needs it too, add it with --with"},
-	Environment: {Text: because + "it is a local conda or virtual environment"},
-	Home:        {Text: because + "a job's home directory can contain credentials" + addIt},
-	Snapshots:   {Text: because + "it holds snapshots of a running job" + addIt},
-	Notebook:    {Text: because + "a notebook changes whenever it is saved" + addIt},
 	InputsDir:   {Text: because + "Consort puts the results of other jobs in this directory; move your files elsewhere"},
-	ResultsDir:  {Text: because + "the results are saved there" + addIt},
-	Log:         {Text: because + "a growing log file would count as a change to the sweep" + addIt},
-	OtherRows:   {Text: because + "these are the results of another sweep; if the job needs them, add them with --with"},
 	Vanished:    {Text: because + "it was removed meanwhile, or cannot be read"},
 	MaybeProse: {Text: because + "this word in the shell command may not be a path; if it is a directory that the job " +
 		"needs, write a / after its name"},
 
-	PrivateModule: Urgent(because + "git ignores this module or it is behind a symbolic link" + addIt),
-	Edited:        Urgent(because + "it has changed since a job produced it, and is not in git" + addIt),
-	KeptBack: Urgent("Warning: these files are left out, because this script or a later step produced them; add them " +
+	PrivateModule: news.Urgent(because + "git ignores this module or it is behind a symbolic link" + addIt),
+	Edited:        news.Urgent(because + "it has changed since a job produced it, and is not in git" + addIt),
+	KeptBack: news.Urgent("Warning: these files are left out, because this script or a later step produced them; add them " +
 		"with --with if the job needs them"),
-	SavedState: Urgent("The rows start without these files, which match --checkpoint; if one of them is an input, add " +
+	SavedState: news.Urgent("The rows start without these files, which match --checkpoint; if one of them is an input, add " +
 		"it with --with"),
-	Changing: Urgent("Warning: left out, because another program is writing these files"),
-	TooMany:  Urgent("Warning: not uploaded, because the job would have too many files"),
-	TooLarge: Urgent("Warning: these parts of the project are large, so they are uploaded only with --yes"),
-}
-
-// Topic is the text of a message that ends with a list of paths.
-type Topic struct {
-	Text     string
-	IsUrgent bool // the job probably lacks an input, so the message is printed even with --quiet
-}
-
-// Urgent returns an urgent Topic.
-func Urgent(text string) Topic { return Topic{text, true} }
-
-// Notes has paths by what is said about them.
-type Notes map[Topic][]string
-
-// Add adds a path.
-func (n Notes) Add(topic Topic, p string) { n[topic] = append(n[topic], p) }
-
-// Print prints one line for each topic.
-func (n Notes) Print(notef, warnf func(format string, args ...any)) {
-	for _, topic := range slices.SortedFunc(maps.Keys(n), func(a, b Topic) int { return cmp.Compare(a.Text, b.Text) }) {
-		show := notef
-		if topic.IsUrgent {
-			show = warnf
-		}
-		show("%s: %s", topic.Text, project.Some(slices.Compact(slices.Sorted(slices.Values(n[topic])))))
-	}
+	Changing: news.Urgent("Warning: left out, because another program is writing these files"),
+	TooMany:  news.Urgent("Warning: not uploaded, because the job would have too many files"),
+	TooLarge: news.Urgent("Warning: these parts of the project are large, so they are uploaded only with --yes"),
 }
 
 // Notes returns the messages about the list. isUsedHere selects the hidden files that do their work on this machine.
-func (l *List) Notes(isUsedHere func(p string) bool) Notes {
+func (l *List) Notes(isUsedHere func(p string) bool) news.Notes {
 	notes := maps.Clone(l.remarks)
 	for p, why := range l.leftOut {
 		switch {
@@ -151,6 +131,17 @@ func (l *List) Notes(isUsedHere func(p string) bool) Notes {
 		}
 	}
 	return notes
+}
+
+// Addable returns the paths that are left out by default, and that a failed job may have needed.
+func (l *List) Addable(isUsedHere func(p string) bool) (paths []string) {
+	for topic, named := range l.Notes(isUsedHere) {
+		if topic.IsByKind {
+			paths = append(paths, named...)
+		}
+	}
+	slices.Sort(paths)
+	return paths
 }
 
 // IdlePatterns returns the patterns of --without that match no file.

@@ -105,7 +105,7 @@ func newSearch(from *walk) *search {
 	top := w.Local(project.Up(w.Levels))
 	tracked, err := project.ListFiles(w.ctx, top, nil, "--cached", "--recurse-submodules")
 	if err != nil {
-		w.Notef("Warning: git could not list the files that it tracks (%v), so no files above the working "+
+		w.News.Notef("Warning: git could not list the files that it tracks (%v), so no files above the working "+
 			"directory are uploaded.", err)
 	}
 	for _, p := range tracked {

@@ -17,6 +17,7 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 )
 
@@ -51,8 +52,8 @@ type Request struct {
 	CommandID string // as in history.Grant
 	Main      string // likewise
 
-	Hashes *hashindex.Index                 // nil: no file is read; then Produced must be empty
-	Notef  func(format string, args ...any) // for what must be said at once
+	Hashes *hashindex.Index // nil: no file is read; then Produced must be empty
+	News   *news.Reporter   // for what must be said at once
 }
 
 // Name is a path in a command. It need not exist, because the script may write it. If the reason is one for leaving it
@@ -78,7 +79,7 @@ type walk struct {
 // Select returns the files of a command.
 func Select(ctx context.Context, r Request) (*List, error) {
 	list := &List{
-		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: Notes{},
+		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: news.Notes{},
 		skipped: map[string]Reason{}, emptyMetadata: map[string]File{},
 	}
 	w := &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]bool{}}

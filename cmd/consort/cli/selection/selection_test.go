@@ -2,7 +2,6 @@ package selection
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"os/exec"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
@@ -29,7 +29,7 @@ func newProject(t *testing.T, commands string) Request {
 	}
 	shell(t, dir, commands)
 	dir.Levels = project.LevelsUp(dir.Shown(project.Of(dir.Here)))
-	return Request{Dir: dir, Results: dir.Here, Names: []Name{WorkingDir}, Hashes: hashindex.Open("", dir.Here), Notef: t.Logf}
+	return Request{Dir: dir, Results: dir.Here, Names: []Name{WorkingDir}, Hashes: hashindex.Open("", dir.Here), News: news.New(func(line string) { t.Log(line) })}
 }
 
 func shell(t *testing.T, dir project.Dir, commands string) {
@@ -67,8 +67,9 @@ func sentPaths(list *List) string {
 }
 
 func notesOf(list *List) (text string) {
-	show := func(format string, args ...any) { text += fmt.Sprintf(format, args...) + "\n" }
-	list.Notes(func(string) bool { return false }).Print(show, show)
+	r := news.New(func(line string) { text += line + "\n" })
+	r.IsDryRun = true
+	r.SayAll(list.Notes(func(string) bool { return false }))
 	return text
 }
 

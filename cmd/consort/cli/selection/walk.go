@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
@@ -27,7 +28,7 @@ func (w *walk) leave(p string, why Reason) {
 	}
 }
 
-func (w *walk) remark(text, p string) { w.remarks.Add(Topic{Text: text}, p) }
+func (w *walk) remark(text, p string) { w.remarks.Add(news.Topic{Text: text}, p) }
 
 func (w *walk) addNames() error {
 	for _, name := range w.Names {
@@ -186,7 +187,7 @@ func (w *walk) addContent(dir string, why Reason, above []fs.FileInfo) error {
 			p = w.Shown(w.Local(p))
 		}
 		if job := delivery.UnfinishedJob(e.Name()); (ids.ValidJob(job) || ids.ValidSweep(job)) && dir == "." {
-			w.Notef("Warning: only some files of %s have been downloaded. Get the others with: consort run "+
+			w.News.Notef("Warning: only some files of %s have been downloaded. Get the others with: consort run "+
 				"--attach %[1]s", job)
 		}
 

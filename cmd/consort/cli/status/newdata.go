@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
 )
@@ -278,7 +279,7 @@ func (p *Project) defaultFiles(ctx context.Context, s *history.Step) *selection.
 	dir.Levels = project.LevelsUp(dir.Shown(project.Of(s.Dir)))
 	request := selection.Request{
 		Dir: dir, Results: s.Dir, Names: []selection.Name{selection.WorkingDir}, Without: without, IsConfirmed: true,
-		Notef: func(string, ...any) {}, // the command says it when it runs
+		News: news.New(func(string) {}), // the command says it when it runs
 	}
 	list, err := selection.Select(ctx, request)
 	if err != nil {

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"consort/cmd/consort/cli/joblog"
+	"consort/cmd/consort/cli/news"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
+	"consort/shared/definition"
+	"consort/shared/shellword"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// This file has what "consort run" says about a project, and about the cause of a failure.
+
+func (r *scriptRun) openNews() {
+	r.news = news.New(func(line string) { r.printMessage(safeText(line)) })
+	r.news.IsQuiet = r.quiet
+	r.news.IsDryRun = r.flags.dryRun
+	r.asked.Reporter = r.news
+
+	here := realPath(".")
+	r.news.Remember(r.stateDir(), project.Of(here), fmt.Sprint(here, r.options, r.asked.Words))
+}
+
+// ifFailed returns a job if its script has failed, and otherwise nil.
+func ifFailed(job *userapi.Job) *userapi.Job {
+	if job.Phase == string(uws.Error) && job.Error != nil && job.Error.Class == string(definition.ClassUser) {
+		return job
+	}
+	return nil
+}
+
+// explainFailure says what a job has lacked, and how to add it. job may be nil.
+func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
+	if job == nil {
+		return
+	}
+	r.news.AfterFailure()
+	if origin.InPlace != "" {
+		return
+	}
+
+	dir := origin.Dir()
+	log := string(pathsOfJob(origin).Replace([]byte(r.logTail.String() + "\n" + job.Error.Message)))
+	git := path.Join(origin.Top(), ".git")
+	_, hasGit := origin.Sent[git]
+	isGitLeftOut := !hasGit && dir.Exists(git)
+
+	lacking := joblog.Lacking(log, dir, origin.Sent, origin.HasDelivered)
+	switch {
+	case lacking != nil:
+		r.insist("The job did not get %s. Add %s%s", project.Some(lacking), withOptions(lacking), orInFile(lacking))
+	case isGitLeftOut && joblog.LacksGit(log):
+		r.insist("The job did not get the git repository. Add %s, which uploads its whole history.", withOptions([]string{git}))
+	case r.script == nil:
+	case joblog.LacksSoftware(log):
+		r.script.AdviseOnList()
+	case lastAttempt(job).ExitCode != nil:
+		others := r.script.Addable()
+		if isGitLeftOut {
+			others = append(others, git)
+		}
+		if others != nil {
+			r.insist("If the job has lacked one of these paths, add it with --with: %s", project.Some(others))
+		}
+	}
+}
+
+func orInFile(paths []string) string {
+	if slices.ContainsFunc(paths, project.IsHidden) {
+		return ""
+	}
+	return ", or list such paths once under \"with\" in the table [run] of " + project.OptionsFile + "."
+}
+
+func pathsOfJob(origin *receive.Origin) *joblog.Paths {
+	return joblog.NewPaths(origin.Dir(), origin.UploadedLevels())
+}
+
+func withOptions(paths []string) string {
+	const most = 8
+	var words []string
+	for _, p := range paths[:min(len(paths), most)] {
+		words = append(words, "--with", p)
+	}
+	return shellword.Join(words)
+}
