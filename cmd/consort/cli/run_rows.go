@@ -102,7 +102,7 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 // awaitRows returns the last state of the sweep. Python has waited already, and only for the rows of its call.
 func (r *scriptRun) awaitRows(ctx context.Context) (*userapi.Sweep, error) {
 	if r.python == nil {
-		return r.waitForSweep(ctx, r.c, r.asked.Sweep, 0)
+		return r.followSweep(ctx, r.c, r.asked.Sweep, 0, &sweepProgress{isPassing: true})
 	}
 	s, err := r.c.Sweep(ctx, r.asked.Sweep)
 	if err != nil {

@@ -50,9 +50,20 @@ Exit status:
 func (a *App) waitForSweep(
 	ctx context.Context, c *userapi.Client, name string, limit time.Duration,
 ) (*userapi.Sweep, error) {
+	return a.followSweep(ctx, c, name, limit, &sweepProgress{})
+}
+
+// followSweep is waitForSweep with a choice of the progress.
+func (a *App) followSweep(
+	ctx context.Context, c *userapi.Client, name string, limit time.Duration, line *sweepProgress,
+) (*userapi.Sweep, error) {
 	ctx, cancel := withOptionalTimeout(ctx, limit)
 	defer cancel()
-	line := &sweepProgress{app: a, rewrites: canRewrite(a.Err)}
+	line.app = a
+	line.rewrites = canRewrite(a.Err)
+	if line.isPassing {
+		line.shownAt = time.Now()
+	}
 	s, err := c.WaitSweep(ctx, name, line.show)
 	line.end()
 	switch {
@@ -109,6 +120,7 @@ func failureLines(s *userapi.Sweep, name string) []string {
 type sweepProgress struct {
 	app      *App
 	rewrites bool
+	isPassing bool // the terminal's line is erased at the end, and other streams get no line at the start or the end
 	shown    string
 	shownAt  time.Time
 }
@@ -128,7 +140,7 @@ func (p *sweepProgress) show(s *userapi.Sweep, outage error) {
 		return
 	case p.rewrites:
 		fmt.Fprintf(p.app.Err, "\r\x1b[K%s", truncate(line, p.app.terminalWidth(p.app.Err)-1))
-	case s.HasEnded() || time.Since(p.shownAt) >= time.Minute:
+	case s.HasEnded() && !p.isPassing || time.Since(p.shownAt) >= time.Minute:
 		fmt.Fprintln(p.app.Err, line)
 	default:
 		return
@@ -137,7 +149,11 @@ func (p *sweepProgress) show(s *userapi.Sweep, outage error) {
 }
 
 func (p *sweepProgress) end() {
-	if p.rewrites && p.shown != "" {
+	switch {
+	case !p.rewrites || p.shown == "":
+	case p.isPassing:
+		fmt.Fprint(p.app.Err, "\r\x1b[K")
+	default:
 		fmt.Fprintln(p.app.Err)
 	}
 }
