@@ -251,8 +251,8 @@ func (r *scriptRun) tryToKeepRows(ctx context.Context, earlier *definition.Bundl
 
 	r.keepsRows = true
 	r.onlyFailed = true
-	r.notify("No row has read these changed files, so the completed rows stay, and other rows get the new versions: %s",
-		project.Some(unread.All()))
+	r.news.Say(news.Detail("No row has read these changed files, so the completed rows stay, and other rows get the "+
+		"new versions"), unread.All()...)
 	if added := slices.DeleteFunc(differing, unread.Has); len(added) > 0 {
 		r.news.Insistf("Warning: the completed rows have run without these files, which other rows get; if the script "+
 			"looks for them, add --again: %s", project.Some(added))
@@ -337,7 +337,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if place := r.account.InPlace; place != nil {
 		r.sweepNumbers().write(r.numberSubject(), place.Number)
 	}
-	if r.isNextRound { // the earlier version is the same script
+	if r.isNextRound || r.keepsRows { // the rows have read the same files in both versions
 		change.Notes = slices.DeleteFunc(change.Notes, func(note string) bool { return note == userapi.EarlierRowsNote })
 	}
 	r.warnAll(change.Notes)

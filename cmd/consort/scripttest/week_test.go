@@ -75,7 +75,7 @@ func TestOptionsOfProject(t *testing.T) {
 	u := atDev(t)
 	u.ok(`git init -q ..; mkdir ../data ../cal; echo 1 | tee ../data/a ../data/b.tmp ../cal/c; printf 'data\ncal\n' >../.gitignore
 		printf '[run]\nwith = ["data"]\nwithout = ["*.tmp", "*.bak"]\nmemory = "300MiB"\nduration = "5m"\n' >../consort.toml`)
-	u.ok("consort run --duration 7m --with ../cal sh -c 'cd ..; echo */*'", "cal/c data/a", "!b.tmp", "300 MiB", "7 min", "!Warning")
+	u.ok("consort run --duration 7m --with ../cal sh -c 'cd ..; echo */*'", "cal/c data/a", "!b.tmp", "300 MiB", "limit of 7 m", "!Warning")
 	u.ok("consort run --dry-run --duration 7m true", "with: ../data (from ../consort.toml)", "duration: 7m (from the command line)",
 		"duration: 5m (in ../consort.toml, but overridden")
 	u.ok(`consort run -q -p resource_memory=200MiB sh -c 'echo $CONSORT_MEMORY_MB'`, "200")

@@ -46,14 +46,16 @@ var givenToVariations = news.Topic{
 
 // ReportProducts names the outputs of earlier jobs that are added. Call it when the files are final.
 func (s *Script) ReportProducts() {
-	added := s.files.Paths(func(_ string, f selection.File) bool { return f.Reason == selection.Produced })
-	switch {
-	case added == nil:
-	case s.files.IsVariation():
-		s.Say(givenToVariations, added...)
-	default:
-		s.Say(news.Detail("Also included, because earlier jobs have produced these files"), added...)
+	notes := news.Notes{}
+	for _, p := range s.files.Paths(func(_ string, f selection.File) bool { return f.Reason == selection.Produced }) {
+		isOfOtherScript := s.Origin.Main != "" && s.Origin.Products.Files[s.local(p)].Main != ""
+		if s.files.IsVariation() && !isOfOtherScript {
+			notes.Add(givenToVariations, p)
+		} else {
+			notes.Add(news.Detail("Also included, because earlier jobs have produced these files"), p)
+		}
 	}
+	s.SayAll(notes)
 }
 
 // reportOutdated warns of uploaded code whose newer version was withheld.

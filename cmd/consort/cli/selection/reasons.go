@@ -2,6 +2,7 @@ package selection
 
 import (
 	"maps"
+	"path"
 	"slices"
 
 	"consort/cmd/consort/cli/news"
@@ -124,6 +125,7 @@ func (l *List) Notes(isUsedHere func(p string) bool) news.Notes {
 	for p, why := range l.leftOut {
 		switch {
 		case why.Message() == "", l.sent[p].Reason.IsNamed(), project.IsHidden(p) && isUsedHere(p):
+		case path.Base(p) == project.OptionsFile:
 		case why == TooMany || why == TooLarge:
 			notes.Add(topics[why], group(p))
 		default:
