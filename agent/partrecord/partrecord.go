@@ -36,6 +36,8 @@ type Record struct {
 	Files   []File            `json:"files"`
 	Links   map[string]string `json:"links,omitempty"` // the targets of symbolic links
 	Home    siteapi.File      `json:"home,omitzero"`   // the archive of the temporary home directory
+
+	Directories []File `json:"directories,omitempty"` // all of them, with only a name and a time
 }
 
 // File is a file, or a directory if its name ends in "/".

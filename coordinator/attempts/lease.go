@@ -78,6 +78,13 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 		if err := s.addSignature(v, d, lease); err != nil {
 			return err
 		}
+		if spec.Sources != "" {
+			sources, err := v.Sources(d.Name, d.Version, spec.Sources)
+			if err != nil {
+				return err
+			}
+			lease.DirectoryRanks = sources.GetDirectoryRanks()
+		}
 		return addCheckpoint(v, j, lease)
 	})
 	return lease, err

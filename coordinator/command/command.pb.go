@@ -12268,17 +12268,20 @@ func (x *FolderPart) GetFiles() int32 {
 
 // StoreSources keeps a stored file of projectfiles.Sources for jobs of a version of the principal's script.
 type StoreSources struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Sha256        string                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
-	Makers        []string               `protobuf:"bytes,5,rep,name=makers,proto3" json:"makers,omitempty"` // the ids of the jobs that it links to, or their starts; see state.ShortenMakers
-	HasRows       bool                   `protobuf:"varint,6,opt,name=has_rows,json=hasRows,proto3" json:"has_rows,omitempty"`
-	Commit        string                 `protobuf:"bytes,7,opt,name=commit,proto3" json:"commit,omitempty"` // as in the file, which need not be read to show a job
-	Modified      bool                   `protobuf:"varint,8,opt,name=modified,proto3" json:"modified,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version  string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Sha256   string                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Size     int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Makers   []string               `protobuf:"bytes,5,rep,name=makers,proto3" json:"makers,omitempty"` // the ids of the jobs that it links to, or their starts; see state.ShortenMakers
+	HasRows  bool                   `protobuf:"varint,6,opt,name=has_rows,json=hasRows,proto3" json:"has_rows,omitempty"`
+	Commit   string                 `protobuf:"bytes,7,opt,name=commit,proto3" json:"commit,omitempty"` // as in the file, which need not be read to show a job
+	Modified bool                   `protobuf:"varint,8,opt,name=modified,proto3" json:"modified,omitempty"`
+	// The ranks as in the file, and the SHA-256 that the file would have without them.
+	DirectoryRanks []uint32 `protobuf:"varint,900,rep,packed,name=directory_ranks,json=directoryRanks,proto3" json:"directory_ranks,omitempty"`
+	Origin         string   `protobuf:"bytes,901,opt,name=origin,proto3" json:"origin,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StoreSources) Reset() {
@@ -12365,6 +12368,20 @@ func (x *StoreSources) GetModified() bool {
 		return x.Modified
 	}
 	return false
+}
+
+func (x *StoreSources) GetDirectoryRanks() []uint32 {
+	if x != nil {
+		return x.DirectoryRanks
+	}
+	return nil
+}
+
+func (x *StoreSources) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
 }
 
 // SignScript stores the signatures of jobs that a version of the principal's script may have.
@@ -13880,7 +13897,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"FolderPart\x12\x10\n" +
 	"\x03set\x18\x01 \x01(\tR\x03set\x12\x14\n" +
-	"\x05files\x18\x02 \x01(\x05R\x05files\"\xcf\x01\n" +
+	"\x05files\x18\x02 \x01(\x05R\x05files\"\x9e\x02\n" +
 	"\fStoreSources\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -13889,7 +13906,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06makers\x18\x05 \x03(\tR\x06makers\x12\x19\n" +
 	"\bhas_rows\x18\x06 \x01(\bR\ahasRows\x12\x16\n" +
 	"\x06commit\x18\a \x01(\tR\x06commit\x12\x1a\n" +
-	"\bmodified\x18\b \x01(\bR\bmodified\"\xbf\x01\n" +
+	"\bmodified\x18\b \x01(\bR\bmodified\x12.\n" +
+	"\x0fdirectory_ranks\x18\x84\a \x03(\rB\x04\x80\xb5\x18\x0eR\x0edirectoryRanks\x12\x1d\n" +
+	"\x06origin\x18\x85\a \x01(\tB\x04\x80\xb5\x18\x0eR\x06origin\"\xbf\x01\n" +
 	"\n" +
 	"SignScript\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +

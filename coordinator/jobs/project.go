@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/projectfiles"
 	"consort/coordinator/state"
+	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/meter"
 	"consort/shared/script"
@@ -119,16 +120,24 @@ func (s *Service) StoreSources(
 		return nil, err
 	}
 
-	id, err := s.saveSources(ctx, p, d, sources)
+	id, err := s.saveSources(ctx, p, d, sources, asked.DirectoryRanks)
 	return &userapi.StoredSources{ID: id, Warnings: RetractionWarnings(retracted)}, err
 }
 
 func (s *Service) saveSources(
-	ctx context.Context, p auth.Principal, d *state.Definition, sources *projectfiles.Sources,
+	ctx context.Context, p auth.Principal, d *state.Definition, sources *projectfiles.Sources, ranks []uint32,
 ) (id string, _ error) {
 	text, err := json.Marshal(sources)
 	if err != nil {
 		return "", err
+	}
+	var origin string
+	if len(ranks) > 0 && s.cfg.State.Level() >= command.LevelFifthRelease {
+		origin = filelist.Hash(text)
+		sources.DirectoryRanks = ranks
+		if text, err = json.Marshal(sources); err != nil {
+			return "", err
+		}
 	}
 	stored, err := s.cfg.Files.Put(ctx, bytes.NewReader(text), int64(len(text)))
 	if err != nil {
@@ -138,6 +147,7 @@ func (s *Service) saveSources(
 	body := &command.StoreSources{
 		Name: d.Name, Version: d.Version, Sha256: stored.SHA256, Size: stored.Size,
 		Makers: state.ShortenMakers(sources.Makers()), HasRows: len(sources.Rows) > 0,
+		DirectoryRanks: sources.DirectoryRanks, Origin: origin,
 	}
 	if sources.Git != nil {
 		body.Commit = sources.Git.Commit

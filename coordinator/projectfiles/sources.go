@@ -13,6 +13,7 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
+	"consort/shared/script"
 	"consort/shared/userapi"
 )
 
@@ -25,6 +26,8 @@ type Sources struct {
 	Links  map[string]linkedFile `json:"links,omitempty"` // by stored path
 	// Rows has the files of the rows' inputs, by the SHA-256 of each input. The inputs' own lists expire with their jobs.
 	Rows map[string][]rowFile `json:"rows,omitempty"`
+
+	DirectoryRanks []uint32 `json:"directoryRanks,omitempty"` // as in userapi.ScriptSources
 }
 
 type linkedFile struct {
@@ -97,6 +100,8 @@ func (s *Service) Check(
 			"is a published code", command.ErrInvalid)
 	case asked.Git != nil && !commitID.MatchString(asked.Git.Commit):
 		return nil, nil, fmt.Errorf("%w: %.80q is not the full id of a git commit", command.ErrInvalid, asked.Git.Commit)
+	case len(asked.DirectoryRanks) > script.MaxRanks:
+		return nil, nil, fmt.Errorf("%w: directoryRanks has more than %d numbers", command.ErrInvalid, script.MaxRanks)
 	}
 
 	sources := &Sources{Format: sourcesFormat, Git: asked.Git, Links: map[string]linkedFile{}, Rows: map[string][]rowFile{}}

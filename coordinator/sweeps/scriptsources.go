@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"cmp"
 	"fmt"
 
 	"consort/coordinator/command"
@@ -31,12 +32,16 @@ func (s *Service) takeScriptSources(p *plan, d *state.Definition) error {
 
 	return s.cfg.State.View(func(v *state.View) error {
 		all, err := v.SourcesOf(d.Name, d.Version)
-		if len(all) > 1 {
+		origins := map[string]bool{}
+		for _, stored := range all {
+			origins[cmp.Or(stored.Origin, stored.Sha256)] = true
+		}
+		if len(origins) > 1 {
 			return fmt.Errorf("%w: version %s of the script was run with files of different origins (git commits "+
 				"or earlier jobs), so a retry cannot tell which origin to record; repeat your consort run command "+
 				"with --only-failed instead", command.ErrInvalid, d.Version)
 		}
-		if len(all) == 1 {
+		if len(all) > 0 {
 			p.Sources = all[0].Sha256
 		}
 		return err

@@ -59,6 +59,9 @@ type Lease struct {
 
 	// TakesFiles is set for scripts and at personal sites, if the coordinators store Facts.Files.
 	TakesFiles bool `json:"takesFiles,omitempty"`
+
+	// DirectoryRanks orders the directories of a script by age; see script.Folder.Ranks. It is not signed.
+	DirectoryRanks []uint32 `json:"directoryRanks,omitempty"`
 }
 
 // IsFirstRun reports whether no earlier attempt can have run the job's code.

@@ -12,6 +12,9 @@ type ScriptSources struct {
 	Files []ProducedFile `json:"files,omitempty"`
 	// Rows are the files that only some rows of a sweep receive, as in SubmitSweep.Files.
 	Rows map[string]SweepFile `json:"rows,omitempty"`
+	// DirectoryRanks has a number for each directory in folder.list, at most 4000: its position, from 0, among all
+	// entries of that list by modification time.
+	DirectoryRanks []uint32 `json:"directoryRanks,omitempty"`
 }
 
 // Git is the state of the git repository from which a script was run.

@@ -53,6 +53,22 @@ func Mark(ctx context.Context, root *os.Root, probeDir string, files []File) (*M
 	return marks, m.hold(marks.Files)
 }
 
+// AcceptChangeTimes is for an agent that has touched the marked files again, before the start of the job.
+func (marks *Marks) AcceptChangeTimes(root *os.Root) {
+	t := newTree(root)
+	defer t.close()
+
+	for i := range marks.Files {
+		f := &marks.Files[i]
+		if f.Before == (state{}) {
+			continue
+		}
+		if now, err := t.stat(f.Path); err == nil {
+			f.Before.Changed = now.Changed
+		}
+	}
+}
+
 type marker struct {
 	*tree
 	system fileSystem

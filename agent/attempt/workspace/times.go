@@ -76,6 +76,12 @@ func (r *Described) SetTimes(inputTime time.Time) (*Ready, error) {
 	for i, f := range r.Inputs.Folder {
 		after[f.Path] = -AgeInFolder(r.Inputs.Folder, i)
 	}
+	for file, dirs := range r.Inputs.Folder.DirectoriesAfter(r.Lease.DirectoryRanks) { // they share the gap after that file
+		step := givenGap / time.Duration(len(dirs)+1)
+		for n, dir := range dirs {
+			after[dir] = -AgeInFolder(r.Inputs.Folder, file) + time.Duration(n+1)*step
+		}
+	}
 	err = dateTree(work, ".", func(p string) time.Time { return inputTime.Add(after[p]) })
 	return &Ready{Described: r}, job.PreparationFailure(err)
 }

@@ -121,18 +121,27 @@ func repeatChanges(ctx context.Context, r *workspace.Ready, earlier *interrupted
 
 // copyChanges copies everything below a directory to its target, if it has one and differs from it.
 func copyChanges(ctx context.Context, dir string, target func(from string) string) error {
-	return filepath.Walk(dir, func(from string, info fs.FileInfo, err error) error {
+	dirTimes := map[string]time.Time{}
+	err := filepath.Walk(dir, func(from string, info fs.FileInfo, err error) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if to := target(from); err == nil && to != "" {
 			err = copyChange(from, to, info)
+			if err == nil && info.IsDir() {
+				dirTimes[to] = info.ModTime()
+			}
 		}
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // the script could not read it either
 			return nil
 		}
 		return err
 	})
+
+	for to, modified := range dirTimes {
+		err = errors.Join(err, os.Chtimes(to, time.Now(), modified))
+	}
+	return err
 }
 
 func copyChange(from, to string, info fs.FileInfo) error {

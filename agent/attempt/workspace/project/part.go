@@ -150,6 +150,7 @@ func recordPart(e *workspace.Ended, d *definition.Definition, given script.Folde
 		}
 		r.Links = findLinks(work.FS)
 		r.Files = recordedFiles(work.FS, written, r.Links)
+		r.Directories = findDirectories(work.FS)
 	})
 	if err != nil {
 		return err
@@ -267,6 +268,9 @@ func restorePart(ctx context.Context, r *workspace.Ready, previous *partrecord.R
 		}
 	}
 	if err := restoreLinks(r, work, previous); err != nil {
+		return job.PreparationFailure(err)
+	}
+	if err := dateDirectories(work, previous.Directories); err != nil {
 		return job.PreparationFailure(err)
 	}
 	return restoreHome(ctx, r.Job, previous.Home)

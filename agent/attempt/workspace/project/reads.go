@@ -33,10 +33,12 @@ type storedMarks struct {
 	Earlier *observe.Report `json:"earlier,omitempty"` // of the interrupted attempt that this one continues
 }
 
-// markFiles begins the observation of a script's reads. It must be the last step of the preparation that uses its files.
+// markFiles begins the observation of a script's reads, and orders the change times of its files. It must be the last
+// step of the preparation that uses these files.
 func (c *Copy) markFiles(ctx context.Context, r *workspace.Ready) error {
 	b, s := r.Bundle, r.Bundle.Definition.Script
 	if c.IgnoreReads {
+		orderChangeTimes(ctx, r)
 		return nil
 	}
 	given, err := inputs.FolderOf(c.Job, b)
@@ -69,6 +71,8 @@ func (c *Copy) markFiles(ctx context.Context, r *workspace.Ready) error {
 	c.Close() // of an earlier preparation
 	marks, held := observe.Mark(ctx, root, "meta", files)
 	c.held = held
+	orderChangeTimes(ctx, r) // only now, because each mark renews a change time
+	marks.AcceptChangeTimes(root)
 	return c.Dir.WriteOwn(jobdir.MarksFile, storedMarks{Marks: *marks, Start: start, Earlier: r.Interrupted})
 }
 
