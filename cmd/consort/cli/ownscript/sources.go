@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
@@ -63,7 +65,7 @@ func (s *Script) resolve(local string) string {
 
 // Sources says where the uploaded files come from. Call it when the files are final, and Origin.Federation is set.
 func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.ScriptSources {
-	sources := userapi.ScriptSources{Rows: s.RowFiles()}
+	sources := userapi.ScriptSources{Rows: s.RowFiles(), DirectoryRanks: s.Folder.Ranks(s.modified)}
 	top := project.Of(s.Origin.Here)
 	s.received = make(map[string]history.Input, s.files.Len())
 	var own, doubtful []string
@@ -95,6 +97,19 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 	}
 	sources.Git = s.gitState(ctx, own)
 	return sources
+}
+
+// modified returns the time of an entry of Folder. It is zero for a file that is gone, and that a stored sweep has.
+func (s *Script) modified(f script.File) time.Time {
+	p := script.ResultPath(s.Origin.Directory, strings.TrimSuffix(f.Path, "/"))
+	if s.files.Has(p) {
+		return s.files.File(p).Info.ModTime()
+	}
+	info, err := os.Stat(s.local(p))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
 
 // inputOf describes an uploaded file. The script and the files of rows count as read, whatever the site reports.
