@@ -31,6 +31,11 @@ const (
 	UnitsNotePrefix = "written as the standard"
 
 	RemovedNotePrefix = "the script has removed or renamed files, which stay in your folder"
+
+	// LeftOutNotePrefix is followed by the reason, and by the quoted paths of outputs. These notes have no code.
+	LeftOutNotePrefix = "not delivered, because "
+	// LinkNotePrefix is LeftOutNotePrefix with the reason for a link that stays between parts, but is no result.
+	LinkNotePrefix = LeftOutNotePrefix + "it is a symbolic link to a directory"
 )
 
 // Words in PollRequest.Problem.

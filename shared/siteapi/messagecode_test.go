@@ -27,6 +27,9 @@ func TestFrozenTexts(t *testing.T) {
 
 		"the script has removed or renamed files, which stay in your folder": RemovedNotePrefix,
 
+		"not delivered, because ":                                     LeftOutNotePrefix,
+		"not delivered, because it is a symbolic link to a directory": LinkNotePrefix,
+
 		"the administrator has drained the site": ProblemDrained,
 		"its disk is nearly full":                ProblemDiskFull,
 		"its work folder":                        ProblemWorkFolder,

@@ -161,7 +161,7 @@ func (e *Ended) noteOutputs(matches []definition.Match) {
 	}
 	for _, m := range matches {
 		for _, l := range m.LeftOut {
-			add("not delivered, because "+l.Why, strconv.Quote(l.Path))
+			add(siteapi.LeftOutNotePrefix+l.Why, strconv.Quote(l.Path))
 		}
 		for _, folder := range m.Hidden {
 			add("the output pattern ** also matched files in hidden directories", strconv.Quote(folder))

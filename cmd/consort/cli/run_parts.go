@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
@@ -82,6 +86,13 @@ func adviceAfterParts(job *userapi.Job, origin *receive.Origin) string {
 	case origin.IsRepeatable:
 		text = "To continue, submit a new job, and add the checkpoint files with --with."
 	}
+	if lost := lostCheckpoints(job, origin); lost != nil {
+		text = fmt.Sprintf("The same command may start from the beginning, because this was not delivered: %s. If the "+
+			"script needs it to find its state, create it again before you submit a new job.", project.Some(lost))
+		if origin.Results != origin.Here || origin.IsRepeatable {
+			text += " Add it and the checkpoint files with --with."
+		}
+	}
 
 	switch {
 	case job.ReasonCode != siteapi.FailureRunLimit:
@@ -90,6 +101,26 @@ func adviceAfterParts(job *userapi.Job, origin *receive.Origin) string {
 		return "Check that the script saves the files that --checkpoint names, or give each part more time with --duration.\n" + text
 	}
 	return text + " A higher --max-parts or --duration gives a job more time."
+}
+
+var quotedPath = lazyregexp.New(`"(?:[^"\\]|\\.)*"`)
+
+// lostCheckpoints returns the paths that the next part would have found, and that a new job lacks: checkpoint files, and
+// links to directories, such as ck/latest.
+func lostCheckpoints(job *userapi.Job, origin *receive.Origin) (lost []string) {
+	for _, note := range job.Notes {
+		if !strings.HasPrefix(note, siteapi.LeftOutNotePrefix) {
+			continue
+		}
+		for _, quoted := range quotedPath.FindAllString(note, -1) {
+			stored, err := strconv.Unquote(quoted)
+			p := script.ResultPath(origin.Directory, stored)
+			if err == nil && (strings.HasPrefix(note, siteapi.LinkNotePrefix) || origin.Checkpoints.Cover(p)) {
+				lost = append(lost, p)
+			}
+		}
+	}
+	return lost
 }
 
 // doubtsOfParts returns the doubts about earlier parts, because the results build on the files of these parts.

@@ -33,7 +33,8 @@ func TestScriptInParts(t *testing.T) {
 	var cases sync.WaitGroup
 	for name, check := range map[string]func(*user){
 		"continues": continuesInParts, "ends": endsWithoutNextPart, "refusals": refusesParts, "hangs": hangsInPart,
-		"again": continuesInNewJob, "background": leavesProcessInPart,
+		"again": continuesInNewJob, "background": leavesProcessInPart, "ages": keepsAgesInParts,
+		"link": losesLinkAfterParts,
 	} {
 		cases.Go(func() {
 			t.Run(name, func(t *testing.T) { check(newUser(t, dev.env...)) })
@@ -68,6 +69,22 @@ func continuesInNewJob(u *user) {
 		"sh -c 'cat .n ../out/st && exit; echo hidden >.n; echo outside >../out/st; sleep 600'"
 	u.want(125, "mkdir -p a/out a/work; cd a/work; "+run, "run the same command again", "higher --max-parts", "!PATTERN")
 	u.ok("cd a/work; "+run, "hidden\noutside")
+}
+
+func keepsAgesInParts(u *user) {
+	u.ok(`cat >fit.sh <<'END'
+test -e ck && { echo $(ls -t ck) by change $(ls -tc ck/*/state); exit; }
+for step in m z a; do mkdir -p ck/$step; echo 1 >ck/$step/state; done
+touch -d '-3 sec' ck/m ck/m/state; touch -d '-2 sec' ck/z ck/a/state; touch -d '-1 sec' ck/a ck/z/state
+touch -d '-1 hour' ck/z
+sleep 600
+END`)
+	u.ok(inParts+"--checkpoint ck sh fit.sh", "a m z by change ck/z/state ck/a/state ck/m/state")
+}
+
+func losesLinkAfterParts(u *user) {
+	u.want(125, inParts+"--max-parts 1 --checkpoint ck sh -c 'mkdir -p ck/s1; echo 1 >ck/s1/n; ln -s s1 ck/latest; sleep 600'",
+		"may start from the beginning, because this was not delivered: ck/latest", "!run the same command again")
 }
 
 func leavesProcessInPart(u *user) {
