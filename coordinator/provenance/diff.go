@@ -25,6 +25,7 @@ type Diff struct {
 const (
 	SectionDefinition = "definition" // name, version, digest
 	SectionParameter  = "parameter"
+	SectionVariable   = "variable" // of a script
 	SectionInput      = "input"    // by SHA-256
 	SectionUnread     = "unread"   // files of a script's project that differ, and that neither job has read
 	SectionResource   = "resource" // what the job asked for
@@ -34,8 +35,8 @@ const (
 )
 
 var sections = []string{
-	SectionDefinition, SectionParameter, SectionInput, SectionUnread, SectionResource, SectionOutput, SectionPackage,
-	SectionRun,
+	SectionDefinition, SectionParameter, SectionVariable, SectionInput, SectionUnread, SectionResource, SectionOutput,
+	SectionPackage, SectionRun,
 }
 
 // Line compares one property of two jobs. The side of a job without that property is empty.
@@ -83,6 +84,7 @@ func (s *Service) Diff(ctx context.Context, p auth.Principal, a, b string) (*Dif
 func compareSides(a, b *diffSide) *Diff {
 	a.addProjectLines(b)
 	b.addProjectLines(a)
+	addVariables(a, b)
 
 	d := &Diff{A: a.job, B: b.job, Same: true}
 	for _, section := range sections {
@@ -107,6 +109,8 @@ type diffSide struct {
 	values map[string]map[string][]string
 	hidden map[property]bool             // a value is replaced by a text
 	files  map[string]*projectfiles.File // that a script has received, by the name of their line
+
+	variables map[string]string // nil: the job is no script's, or the caller may not know them
 }
 
 type property struct{ section, name string }
@@ -185,6 +189,7 @@ func (s *Service) newDiffSide(v *state.View, stored *storedJob) (*diffSide, erro
 		}
 	}
 	side.addScript(j.Definition)
+	side.variables = s.cfg.Jobs.Variables(stored.caller, j)
 	side.addRun(stored)
 	return side, s.addProjectToSide(v, side, stored)
 }

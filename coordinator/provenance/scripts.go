@@ -30,3 +30,15 @@ func (s *diffSide) addScript(d *definition.Definition) {
 		s.add(SectionInput, "./"+path, sum)
 	}
 }
+
+// addVariables compares the variables only if both jobs show theirs. Otherwise a hidden value would look like a missing one.
+func addVariables(a, b *diffSide) {
+	if a.variables == nil || b.variables == nil {
+		return
+	}
+	for _, side := range []*diffSide{a, b} {
+		for name, value := range side.variables {
+			side.add(SectionVariable, name, value)
+		}
+	}
+}

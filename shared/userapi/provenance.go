@@ -114,7 +114,7 @@ type ProvDiff struct {
 
 // ProvDiffLine compares one property of two jobs. A or B is empty if that job does not have it.
 type ProvDiffLine struct {
-	Section string   `json:"section"` // definition, parameter, input, unread, resource, output, run
+	Section string   `json:"section"` // definition, parameter, variable, input, unread, resource, output, run
 	Name    string   `json:"name"`
 	A       []string `json:"a"`
 	B       []string `json:"b"`

@@ -79,6 +79,8 @@ type Job struct {
 	Script  string `json:"script,omitempty"`  // the name that people know a script by, such as fit.py
 	Command string `json:"command,omitempty"` // of a script, as it was typed
 	Git     *Git   `json:"git,omitempty"`     // from which a script was run
+	// Variables are the environment variables of a script, such as those of --env, without secrets. Only the owner sees them.
+	Variables map[string]string `json:"variables,omitempty"`
 	// Sources is the StoredSources.ID of a script's job. Readers of a shared job do not see it.
 	Sources string `json:"sources,omitempty"`
 

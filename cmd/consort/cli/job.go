@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/flagvalue"
+	"consort/shared/script"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -230,6 +231,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"warning", j.DefinitionNotice},
 		{"newer version", j.NewerVersion},
 		{"command", a.jobCommandLine(j)},
+		{"variables", script.VariablesText(j.Variables)},
 		{"git commit", j.Git.Text()},
 		{"label", j.Label},
 		{"owner", j.Owner},

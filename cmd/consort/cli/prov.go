@@ -12,6 +12,7 @@ import (
 
 	"consort/shared/ids"
 	"consort/shared/prov"
+	"consort/shared/script"
 	"consort/shared/userapi"
 )
 
@@ -78,7 +79,7 @@ With --format json or n, print the provenance document of this one job instead, 
 }
 
 func (a *App) printTree(ctx context.Context, c *userapi.Client, job *userapi.Job, result string, ascii bool) error {
-	graph, err := a.readEarlierJobs(ctx, c, job)
+	graph, jobs, err := a.readEarlierJobs(ctx, c, job)
 	if err != nil {
 		return err
 	}
@@ -104,6 +105,11 @@ func (a *App) printTree(ctx context.Context, c *userapi.Client, job *userapi.Job
 	}
 	if err != nil {
 		return err
+	}
+	for _, j := range jobs {
+		if len(j.Variables) > 0 {
+			fmt.Fprintf(&tree, "Variables of job %s: %s\n", j.ID, safeLine(script.VariablesText(j.Variables)))
+		}
 	}
 	_, err = a.Out.Write(tree.Bytes())
 	return err
@@ -157,38 +163,36 @@ func earlierJobs(j *userapi.Job, graph *prov.Graph) []earlierJob {
 }
 
 // readEarlierJobs reads the provenance of a job, of the jobs whose results it used, and so on, into one graph. If a job
-// cannot be read, it prints a message and continues with the others.
-func (a *App) readEarlierJobs(ctx context.Context, c *userapi.Client, job *userapi.Job) (*prov.Graph, error) {
+// cannot be read, it prints a message and continues with the others. It also returns the jobs that it has read.
+func (a *App) readEarlierJobs(ctx context.Context, c *userapi.Client, job *userapi.Job) (*prov.Graph, []*userapi.Job, error) {
 	graph, err := a.readGraph(ctx, c, job.ID)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	seen := map[string]bool{job.ID: true}
-	queue := []*userapi.Job{job}
-	for len(queue) > 0 {
-		from := queue[0]
-		queue = queue[1:]
-		for _, source := range earlierJobs(from, graph) {
+	jobs := []*userapi.Job{job}
+	for next := 0; next < len(jobs); next++ {
+		for _, source := range earlierJobs(jobs[next], graph) {
 			if seen[source.job] {
 				continue
 			}
 			if len(seen) >= maxLineage {
 				a.notify("This result has more than %d upstream jobs; the rest are not shown.", maxLineage)
-				return graph, nil
+				return graph, jobs, nil
 			}
 			seen[source.job] = true
 			earlier, err := a.mergeJob(ctx, c, graph, source.job)
 			if ctx.Err() != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			if err != nil {
 				a.notify("Cannot read job %s, whose %s: %v", source.job, source.given, err)
 				continue
 			}
-			queue = append(queue, earlier)
+			jobs = append(jobs, earlier)
 		}
 	}
-	return graph, nil
+	return graph, jobs, nil
 }
 
 // mergeJob reads the provenance of a job and adds it to graph.

@@ -1,9 +1,13 @@
 package scripttest
 
 import (
+	"net/http"
+	"strings"
 	"testing"
 
+	"consort/coordinator/coordtest"
 	"consort/shared/testenv"
+	"consort/shared/userapi"
 )
 
 func TestVariablesOfScript(t *testing.T) {
@@ -20,6 +24,42 @@ func TestVariablesOfScript(t *testing.T) {
 
 	u.ok(`mkdir -p ~/a:b/lib ~/a:b/run; cd ~/a:b; echo found >lib/m; git init -q; git add .; cd run
 		PYTHONPATH=../lib consort run sh -c 'cd /; cat ${PYTHONPATH%%:*}/m'`, "found\n", "!Warning")
+}
+
+func TestOnlyOwnerSeesVariables(t *testing.T) {
+	f := newFederation(t)
+	u := f.alice
+	f.allow("--scripts --key " + u.ok("consort key"))
+	u.until("consort run --dry-run true")
+
+	const run = "TOKEN=hush-hush consort -q run --detach --secret TOKEN --env "
+	red := u.ok(run + "'BAND=PLANTED {x}' sh -c 'echo 1 >out'")
+	green := u.ok(run + "BAND=green sh -c 'echo 1 >out'")
+	for _, job := range []string{red, green} {
+		u.ok("consort job wait " + job + "; consort job share --user bob " + job)
+	}
+
+	u.ok("consort job get "+red, "BAND='PLANTED {x}'", "!hush-hush")
+	u.ok("consort prov show "+green, "BAND=green", "!hush-hush")
+	u.want(1, "consort prov diff "+red+" "+green, "variable", "BAND", "PLANTED {x}", "green", "!hush-hush")
+	page := f.Do(coordtest.Request{Method: http.MethodGet, Path: "/jobs/" + red, Token: coordtest.Alice})
+	if !strings.Contains(string(page.Body), plantedKey) {
+		t.Errorf("the owner got the page %s, want the value of BAND in it", page.Body)
+	}
+
+	f.wantNoKey(coordtest.Alice, f.View(red).URL+"/provjson")
+	for _, token := range []string{coordtest.Bob, coordtest.Operator} {
+		for _, path := range []string{"/jobs/" + red, "/api/v1/jobs/" + red, "/api/v1/provenance/diff?a=" + red + "&b=" + green} {
+			if status := f.wantNoKey(token, path); status != http.StatusOK {
+				t.Errorf("%s: another reader got the status %d, want an answer to search", path, status)
+			}
+		}
+	}
+
+	u.ok("consort run --name scan --each b=g,r --env BAND={b} true")
+	var table struct{ Rows []userapi.SweepRow }
+	f.JSON(coordtest.Alice, "/sweeps/scan/rows", &table)
+	u.ok("consort job get "+table.Rows[1].Job, "BAND=r")
 }
 
 func TestSecretOfScript(t *testing.T) {

@@ -135,6 +135,7 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 		return view, err
 	}
 	view.Outdated = len(outdated) > 0
+	view.Variables = h.Jobs.Variables(request.Principal(c), j)
 	if view.Git, err = h.Jobs.Git(j); err != nil {
 		return view, err
 	}

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
@@ -36,6 +37,7 @@ type jobHead struct {
 	CanAbort, CanDelete bool
 	IsSigned            bool   // a page can repeat the job, but not change it
 	Command             string // of a script, unless it is the title
+	Variables           string // of a script, for its owner
 	AgainIsBest         bool
 	CanShare            bool
 	SharedBy            string // the owner, if the job is only shared with the user
@@ -69,6 +71,7 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	if line := d.ownCommand(); line != h.Title {
 		h.Command = line
 	}
+	h.Variables = script.VariablesText(v.Jobs.Variables(v.user, d.Job))
 	h.Newer = v.Jobs.NewerVersion(v.user, d.Job)
 	outdated, _ := v.Jobs.Outdated(v.user, d.Job) // the job was just read from the same state
 	for _, note := range append(outdated, v.Jobs.OwnFileNotes(v.user, d.Job, d.attempts)...) {
