@@ -10,12 +10,13 @@ import (
 	"consort/cmd/consort/cli/project"
 	"consort/shared/lazyregexp"
 	"consort/shared/notebook"
+	"consort/shared/script"
 	"consort/shared/shellword"
 )
 
 // The program that executes a notebook travels in a variable. So it is signed and part of a crate, needs nothing of the
 // agent, and is neither among the job's files nor in its command line.
-const runnerVariable = "NOTEBOOK_RUNNER"
+const runnerVariable = script.RunnerVariable
 
 //go:embed execute_notebook.py
 var runner string
