@@ -219,10 +219,14 @@ func (s *Script) addSource(p string) (err error) {
 
 // checkPrograms refuses the programs of the script that no site can run, and notes the platform of the others.
 func (s *Script) checkPrograms() error {
+	if products := s.foreignProducts(); len(products) > 0 {
+		return s.leaveOutProducts(products)
+	}
+
 	s.platform = ""
 	for _, p := range s.files.Paths(func(_ string, f selection.File) bool { return f.Platform != "" }) {
 		switch platform := s.files.File(p).Platform; {
-		case !s.isMentioned(p), s.files.File(p).Reason.IsExtra():
+		case !s.needsProgram(p), s.isAddedToBuild(p):
 			if platform != packages.X86 {
 				s.note("Warning: these programs were built for "+platform, p)
 			}
