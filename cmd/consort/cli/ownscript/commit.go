@@ -1,6 +1,7 @@
 package ownscript
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,9 @@ func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
 		return nil
 	}
 	commit, err := project.Git(ctx, top, "rev-parse", "--verify", "--quiet", "HEAD").Output()
+	if message := project.GitMessage(err); message != nil { // git prints nothing if there is no commit yet
+		s.Notef("Warning: no git commit is recorded for this job, because git reports: %v", message)
+	}
 	if err != nil {
 		return nil
 	}
@@ -29,7 +33,8 @@ func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
 	}
 	isModified, err := s.differsFromCommit(ctx, top, inside)
 	if err != nil {
-		s.Warnf("Warning: no git commit is recorded for this job, because git could not list the changed files: %v", err)
+		s.Warnf("Warning: no git commit is recorded for this job, because git could not list the changed files: %v",
+			cmp.Or(project.GitMessage(err), err))
 		return nil
 	}
 	return &userapi.Git{Commit: strings.TrimSpace(string(commit)), Modified: isModified}

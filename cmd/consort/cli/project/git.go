@@ -1,7 +1,9 @@
 package project
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +25,20 @@ func ListIgnored(ctx context.Context, dir string, options ...string) ([]string, 
 // ListFiles runs "git OPTIONS ls-files WHICH" in a directory.
 func ListFiles(ctx context.Context, dir string, options []string, which ...string) ([]string, error) {
 	out, err := Git(ctx, dir, slices.Concat(options, []string{"ls-files", "-z"}, which)...).Output()
-	return slices.Sorted(slices.Values(SplitAtNUL(out))), err
+	return slices.Sorted(slices.Values(SplitAtNUL(out))), cmp.Or(GitMessage(err), err)
+}
+
+// GitMessage returns what git has printed before it failed, in one line, or nil. err comes from Output.
+func GitMessage(err error) error {
+	exit, hasRun := errors.AsType[*exec.ExitError](err)
+	if !hasRun {
+		return nil
+	}
+	words := strings.Fields(strings.TrimPrefix(string(exit.Stderr), "fatal: "))
+	if len(words) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(words, " "))
 }
 
 // SplitAtNUL splits the output of git's option -z.

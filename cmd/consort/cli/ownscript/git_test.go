@@ -1,0 +1,42 @@
+package ownscript
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPointersOfGitLFS(t *testing.T) {
+	const files = `printf 'version https://git-lfs.github.com/spec/v1\noid sha256:%064d\nsize 2880\n' 7 >image.fits
+		(cat image.fits; echo is one) >notes.txt; echo 'cat image.fits' >show.sh`
+	for _, c := range []struct {
+		command Command
+		want    string
+	}{
+		{Command{Words: []string{"cat", "image.fits"}}, "Warning: these files are only Git LFS pointers"},
+		{Command{Words: []string{"show.sh"}}, "Warning: these files are only Git LFS pointers"},
+		{Command{}, "if the job needs their data"},
+		{Command{Without: []string{"image.fits"}}, ""},
+	} {
+		p := newProject(t, files)
+		p.mustRead(c.command)
+		if !strings.Contains(p.notes, c.want) || strings.Contains(p.notes, "LFS") != (c.want != "") {
+			t.Errorf("%q without %q: got the notes %q, want %q", c.command.Words, c.command.Without, p.notes, c.want)
+		}
+	}
+}
+
+func TestRepositoryOfAnotherAccount(t *testing.T) {
+	p := newProject(t, "git init -q")
+	p.mustRead(Command{}).gitState(t.Context(), nil)
+	if strings.Contains(p.notes, "commit") {
+		t.Errorf("a repository without commits: got the notes %q, want none about git", p.notes)
+	}
+
+	t.Setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1")
+	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
+	s := p.mustRead(Command{})
+	s.gitState(t.Context(), nil)
+	if !strings.Contains(s.Doubt, "safe.directory") || !strings.Contains(p.notes, "safe.directory") {
+		t.Errorf("got the question %q and the notes %q, want git's advice in both", s.Doubt, p.notes)
+	}
+}
