@@ -9,6 +9,7 @@
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
+//   - foreign.go: programs for other systems; lfs.go: Git LFS; language.go: scripts that need no Python
 //   - parts.go: the option --checkpoint
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
 //   - listsecrets.go: keys and variables in lists
@@ -180,7 +181,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	} else {
 		err = runSteps(ctx, s.checkOptions, s.findProgram, s.identifyMain, s.readWith, s.readArguments, s.readShellWords,
 			s.bindOptions, s.spool, s.bindJobScript, s.nameRowFiles, s.readCheckpoints, s.chooseDirectory,
-			s.selectFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
+			s.selectFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys, s.warnOfPointers)
 	}
 	if err != nil {
 		return nil, err
