@@ -29,6 +29,7 @@ type dependencies struct {
 	used     plan     // by the latest definition
 	failed   []string // the files of the other plans
 	hasList  bool     // the search has found one
+	needless []plan   // that the search has found for another language; a stored sweep can have them
 }
 
 // plan is one way to give a job its dependencies. Without a File, the job uses what the site has installed.
@@ -140,7 +141,14 @@ func (s *Script) searchList() []lists.Source {
 	if s.mayUseLogin() && !s.runsPython() { // its compilers and modules come from there
 		return nil
 	}
-	if sources := project.Search(); sources != nil {
+	sources := project.Search()
+	if s.hasNoUseFor(sources) && !s.IsRepeatable { // the digest of an earlier job includes the packages
+		for _, source := range sources {
+			s.dependencies.needless = append(s.dependencies.needless, plan{Source: source})
+		}
+		return nil
+	}
+	if sources != nil {
 		return sources
 	}
 	return project.Launcher.OfOptions()
@@ -195,6 +203,9 @@ func (s *Script) earlierPlan() (_ plan, isKept bool) {
 	earlier := s.Earlier.Definition
 	from := cmp.Or(earlier.Packages, new(packages.Table)).From
 	hasLauncher := earlier.Run.Command[0].List[0] == d.project.Launcher.Tool
+	if i := slices.IndexFunc(d.needless, func(p plan) bool { return p.File == from }); i >= 0 {
+		return d.needless[i], true
+	}
 	i := slices.IndexFunc(d.plans, func(p plan) bool { return p.File == from && (p.isFallback || !hasLauncher) })
 	if i < 0 {
 		return plan{}, false

@@ -70,6 +70,8 @@ func (s *Script) reportLists(list *lists.List) {
 		s.Say(news.Aside("Dependencies: " + project.Some(used) + "."))
 	case s.whyNoList() != "":
 		advice = "The reason is that " + s.whyNoList() + ". To install dependencies as well, add --packages FILE."
+	case d.needless != nil:
+		advice = "The script does not call Python. To install the list anyway, add --packages FILE."
 	case d.hasList: // a warning explains why the job lacks it
 	case len(unused) > 0:
 		s.Say(news.Aside("No dependency list was chosen, so " + withoutList))

@@ -60,6 +60,9 @@ func Plain(file string) Source { return Source{File: file} }
 // Files returns the list and its manifest.
 func (s Source) Files() []string { return []string{s.File, cmp.Or(s.manifest, s.File)} }
 
+// IsOnlyPython reports whether a source can have only Python packages, unlike the files of conda and pixi.
+func (s Source) IsOnlyPython() bool { return s.kind != pixiKind && !isYAML(s.File) }
+
 // List is the content of a Source.
 type List struct {
 	*wanted.List

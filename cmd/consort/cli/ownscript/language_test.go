@@ -1,0 +1,44 @@
+package ownscript
+
+import (
+	"strings"
+	"testing"
+
+	"consort/shared/definition"
+	"consort/shared/packages"
+)
+
+func TestListForAnotherLanguage(t *testing.T) {
+	for _, c := range []struct {
+		line, script, list string
+		isRepeatable       bool
+		want               string
+	}{
+		{"Rscript plot.R", "plot(1)", "requirements.txt", false, ""},
+		{"plot.R", "system.time(plot(1))", "pyproject.toml", false, ""},
+		{"Rscript plot.R", "plot(1)", "requirements.txt", true, "../requirements.txt"},
+		{"Rscript plot.R", "plot(1)", "environment.yml", false, "../environment.yml"},
+		{"Rscript plot.R", "plot(1)", "scripts/requirements.txt", false, "requirements.txt"},
+		{"Rscript plot.R", "library(reticulate)", "requirements.txt", false, "../requirements.txt"},
+		{"Rscript plot.R", "system2('fitsheader')", "requirements.txt", false, "../requirements.txt"},
+		{"make", "", "requirements.txt", false, "../requirements.txt"},
+		{"sh plot.R", "fitsheader", "requirements.txt", false, "../requirements.txt"},
+	} {
+		command := Command{Words: strings.Fields(c.line), IsRepeatable: c.isRepeatable}
+		s, _ := readWithLists(t, command, "scripts/plot.R="+c.script, c.list)
+		if got := s.dependencies.plans[0].File; got != c.want {
+			t.Errorf("%+v: got the list %q, want %q", c, got, c.want)
+		}
+	}
+}
+
+func TestStoredSweepKeepsNeedlessList(t *testing.T) {
+	s, _ := readWithLists(t, Command{Words: []string{"plot.R"}}, "scripts/plot.R=plot(1)", "requirements.txt")
+	stored := &definition.Definition{Packages: &packages.Table{From: "../requirements.txt"}}
+	stored.Run.Command = []definition.Element{{List: []string{"Rscript"}}}
+	s.Earlier = &definition.Bundle{Definition: stored}
+
+	if kept, _ := s.earlierPlan(); kept.File != stored.Packages.From {
+		t.Errorf("got the list %q, want that of the stored sweep, %q", kept.File, stored.Packages.From)
+	}
+}
