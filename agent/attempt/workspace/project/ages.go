@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/workspace"
 	"consort/agent/jobfile"
 	"consort/agent/partrecord"
 	"consort/shared/retry"
+	"consort/shared/script"
 )
 
 // This file keeps the order by age where the copying would destroy it, so that a script finds the same "newest" file.
@@ -32,7 +32,7 @@ type agedEntry struct {
 // orderChangeTimes gives files and directories change times in the order of their modification times. A change time
 // cannot be set, so each entry gets its present times again, the oldest first. A failure only spoils the order.
 func orderChangeTimes(ctx context.Context, r *workspace.Ready) {
-	root, err := r.Dir.OpenFolder(path.Join(r.Dir.Work(), jobdir.CatchingDirs))
+	root, err := r.Dir.OpenFolder(path.Join(r.Dir.Work(), script.CatchingDirs))
 	if err != nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
 	"consort/shared/lazyregexp"
@@ -27,7 +28,7 @@ func (s *Script) warnOfPointers(context.Context) error {
 		switch {
 		case err != nil || !lfsPointer.Match(content):
 		case s.files.File(p).Reason.IsNamed() || s.isMentioned(p) || project.HasWord([]byte(s.Line()), path.Base(p)):
-			s.notes.Add(selection.Urgent("Warning: "+text), p)
+			s.notes.Add(news.Urgent("Warning: "+text), p)
 		default:
 			s.note("These files are only Git LFS pointers; if the job needs their data, run \"git lfs pull\" first", p)
 		}

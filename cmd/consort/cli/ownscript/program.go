@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
@@ -66,7 +67,7 @@ func (s *Script) findProgram(context.Context) error {
 		launcher, _ := lists.ParseLauncher(s.Words) // findDependencies reports a failure
 		isExpected := found != nil || launcher.Tool != "" || s.IsJobScript
 		if s.job.name == "" && !isExpected {
-			s.Notef("%s is not a local file; the job will look for this program in the PATH at the site.", typed)
+			s.Say(news.Detail(typed + " is not a local file; the job will look for this program in the PATH at the site."))
 		}
 		if s.job.name == "" {
 			return nil
