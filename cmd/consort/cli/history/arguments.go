@@ -117,4 +117,6 @@ func (r *Record) Relate(s *Step, arguments []string) {
 	if previous != nil {
 		r.KeepNew(s, previous)
 	}
+	s.Inputs.NoteCode()
+	r.NoteChecked(s)
 }

@@ -30,6 +30,9 @@ type Inputs struct {
 	Unsent  []string `json:"unsent,omitempty"`  // new data that was not uploaded
 	Ignored []string `json:"ignored,omitempty"` // by "consort status --ignore"
 
+	// Checked has what a run of make has received of the inputs and outputs of the command's earlier runs.
+	Checked map[string]Input `json:"checked,omitzero"`
+
 	reads script.Reads // the reports so far
 }
 
@@ -41,6 +44,9 @@ type Input struct {
 
 	IsOfRow      bool `json:"isOfRow,omitempty"`
 	IsOfOtherRow bool `json:"isOfOtherRow,omitempty"` // the sweep has this row from an earlier command
+
+	Code     string   `json:"code,omitempty"`    // the SHA-256 of a notebook's code cells
+	Accepted Accepted `json:"accepted,omitzero"` // by "consort status --accept"
 
 	// If a job has produced the file:
 	Job    string `json:"job,omitempty"`
@@ -142,13 +148,16 @@ func (in *Inputs) Inherit(earlier *Inputs) {
 		case old.IsOfRow && !f.IsOfRow:
 			f = old
 			f.IsOfOtherRow = true
-		case in.HasVersions && !old.IsOfRow && f.SHA256 != old.SHA256:
+		case in.HasVersions && !old.IsOfRow && (!isReceived || !old.Allows(f)):
 			f.Content = Content{} // no content is right for all rows
+			f.Code = ""
 		case !isReceived:
 			continue
 		case f.SHA256 == old.SHA256: // the rows keep their links
 			f.Job = old.Job
 			f.Result = old.Result
+			f.Code = old.Code
+			f.Accepted = old.Accepted
 		}
 		f.Access = max(f.Access, old.Access)
 		in.Files[path] = f

@@ -21,7 +21,7 @@ func (r *Record) Prune(dir string) {
 			continue
 		}
 		key := s.Key()
-		isLastRun := !isRepeated[key] && (s.AtSite != "" || s.Sweep != "" || s.Produced.FirstRuns != nil || s.Produced.Outdated != nil || r.isRewritten(s))
+		isLastRun := !isRepeated[key] && (s.AtSite != "" || s.Sweep != "" || s.IsMake() || s.Produced.FirstRuns != nil || s.Produced.Outdated != nil || r.isRewritten(s))
 		isRepeated[key] = isRepeated[key] || !s.HasFailed
 		if isLastRun || s.NeededUntil.After(r.opened) || len(r.Current(s)) > 0 {
 			continue

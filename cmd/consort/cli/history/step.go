@@ -101,6 +101,8 @@ type Output struct {
 	Delivered int64  `json:"delivered"`        // Unix nanoseconds
 	IsCopy    bool   `json:"isCopy,omitempty"` // the job has read this content under another name
 	Grant     *Grant `json:"grant,omitempty"`
+
+	Accepted Content `json:"accepted,omitzero"` // the user's edit, after "consort status --accept"
 }
 
 // Add records a file that has just got its content.
