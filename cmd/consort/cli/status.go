@@ -19,9 +19,12 @@ import (
 	"consort/shared/userapi"
 )
 
+// statusEdits are the arguments of the options that change the record.
+type statusEdits struct{ forget, ignore, accept []string }
+
 func (a *App) projectStatusCommand() *cobra.Command {
 	var check bool
-	var forget, ignore []string
+	var edits statusEdits
 	var movedFrom string
 	cmd := command("status", "Show which outputs of your project are out of date",
 		`List the files that jobs have produced in this project, and the jobs that are running or not yet downloaded. An output
@@ -34,18 +37,21 @@ Exit status with --check: 0 everything is up to date, 1 something is out of date
 are up to date but the server could not be asked whether a result was retracted (marked as wrong).`,
 		`  consort status
   consort status --check -o json
+  consort status --accept model.py
   consort status --forget figs/trial.pdf`,
 		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
 			if err := a.takeOverRecords(movedFrom); err != nil {
 				return err
 			}
-			return a.showStatus(cmd.Context(), check, forget, ignore)
+			return a.showStatus(cmd.Context(), check, edits)
 		})
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
-	cmd.Flags().StringArrayVar(&forget, "forget", nil, "stop tracking this `output`, job or sweep, and stop "+
+	cmd.Flags().StringArrayVar(&edits.forget, "forget", nil, "stop tracking this `output`, job or sweep, and stop "+
 		"suggesting its command; repeatable")
-	cmd.Flags().StringArrayVar(&ignore, "ignore", nil, "do not report this `path` any more as a new data file, or "+
+	cmd.Flags().StringArrayVar(&edits.ignore, "ignore", nil, "do not report this `path` any more as a new data file, or "+
 		"as the missing file of a sweep's row; repeatable")
+	cmd.Flags().StringArrayVar(&edits.accept, "accept", nil, "accept the present content of this `input` after a "+
+		"harmless edit, so that its results stay up to date; repeatable")
 	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "take over the records of this `directory`, after you have moved "+
 		"the project from another disk")
 	return cmd
@@ -64,7 +70,7 @@ func (a *App) takeOverRecords(old string) error {
 	return err
 }
 
-func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []string) error {
+func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) error {
 	here, err := os.Getwd()
 	if err != nil {
 		return err
@@ -73,16 +79,20 @@ func (a *App) showStatus(ctx context.Context, check bool, forget, ignore []strin
 	record, damage := history.Open(a.stateDir(), here, "")
 	a.followRenames(record)
 	top := projectWithRuns(record, here)
-	if err := forgetSteps(record, top, forget); err != nil {
+	if err := forgetSteps(record, top, edits.forget); err != nil {
 		return err
 	}
-	if err := ignoreFiles(record, top, ignore); err != nil {
+	if err := ignoreFiles(record, top, edits.ignore); err != nil {
 		return err
 	}
 
 	hashes := hashindex.Open(a.stateDir(), top)
 	defer hashes.Save()
 	disk := history.NewDisk(hashes)
+	if err := acceptInputs(ctx, record, disk, top, edits.accept); err != nil {
+		return err
+	}
+
 	project := status.New(record.WithoutUndone(ctx, disk, top), top, here)
 	facts, unasked := a.askAbout(ctx, project)
 	report := project.Report(ctx, disk, facts, status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows})
@@ -169,6 +179,35 @@ func ignoreFiles(record *history.Record, top string, names []string) error {
 	return nil
 }
 
+// acceptInputs saves nothing unless all names are inputs.
+func acceptInputs(ctx context.Context, record *history.Record, disk *history.Disk, top string, names []string) error {
+	if names == nil {
+		return nil
+	}
+	project := status.New(record, top, top)
+	var all []*history.Step
+	for _, name := range names {
+		if _, err := os.Stat(name); err != nil {
+			return fmt.Errorf("--accept: %w", err)
+		}
+		steps, isUsed := project.Accept(ctx, disk, realPath(name))
+		if !isUsed {
+			return fmt.Errorf("--accept %s: no job of this project has read this file", name)
+		}
+		all = append(all, steps...)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	for _, s := range all {
+		if err := record.Save(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // askAbout gives up soon, because most of the report needs no server.
 func (a *App) askAbout(ctx context.Context, project *status.Project) (status.Facts, error) {
 	c, err := a.clientFor(userapi.Config{RetryFor: time.Second})
@@ -192,6 +231,9 @@ func (a *App) printStatus(r *status.Report) error {
 
 	for _, warning := range r.Warnings {
 		a.printMessage("Warning: " + safeLine(warning))
+	}
+	for _, hint := range r.Hints {
+		a.notifyLine("Hint: %s", hint)
 	}
 	if len(r.Commands) == 0 {
 		return nil

@@ -31,10 +31,10 @@ func TestStatus(t *testing.T) {
 	for name, test := range map[string]func(*user){
 		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
 		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources, "updates": statusWithUpdates,
-		"branches": statusOnBranches,
+		"branches": statusOnBranches, "make": statusWithMake, "harmless": statusAfterHarmlessChanges,
 	} {
 		t.Run(name, func(t *testing.T) {
-			testenv.SoakExcept(t, name, "sweep", "references")
+			testenv.SoakExcept(t, name, "sweep", "references", "make", "harmless")
 			test(inProject(t, *u))
 		})
 	}
@@ -59,6 +59,29 @@ func statusWithUpdates(u *user) {
 
 	u.update(`echo 'rm -rf c.zarr; mkdir c.zarr; for f in .zarray $(cat n.cfg); do echo x >c.zarr/$f; done' >w.sh
 		echo 0 1 >n.cfg; consort run -q w.sh; echo 0 >n.cfg`, "!is missing")
+}
+
+func statusWithMake(u *user) {
+	testenv.Need(u.T, "make")
+	u.ok(`echo 1 >d.txt; echo 'sed s/^/x/ d.txt >fit.txt' >fit.sh; echo 'cat fit.txt >fig.txt' >plot.sh
+		printf 'fig.txt: plot.sh fit.txt\n\tsh plot.sh\nfit.txt: fit.sh d.txt\n\tsh fit.sh\n' >Makefile; consort run -q make`)
+	u.update(`echo 'rev fit.txt >fig.txt' >plot.sh`, "plot.sh has changed", "!Warning", "!left over")
+	u.update(`echo 2 >d.txt`, "d.txt has changed", "!Warning")
+	u.update(`echo '# old' >>fit.sh; touch -t 200001010000 fit.sh`, "fit.sh has changed")
+	u.ok("cat fig.txt", "2x")
+}
+
+func statusAfterHarmlessChanges(u *user) {
+	u.ok(`echo 1 >d.dat; echo 'sed s/^/x/ d.dat >mid.txt' >a.sh; echo 'rev mid.txt >fig.txt' >b.sh
+		consort run -q a.sh; consort run -q b.sh; cp a.sh .ran; consort prov show mid.txt -o json >.before`)
+	u.want(1, "echo '# remark' >>a.sh; consort status --check", "a.sh has changed")
+	u.want(1, "echo n >notes.md; consort status --accept a.sh --accept notes.md", "notes.md: no job")
+	u.ok("consort status --accept a.sh; consort status --check; consort prov show mid.txt -o json | cmp - .before")
+	u.ok(`consort crate fig.txt --yes --to .c.zip; python3 -m zipfile -e .c.zip .c; cmp .ran "$(find .c -name a.sh)"`)
+
+	u.ok("rm mid.txt; echo 2 >e.dat; consort status --check", "e.dat is new", "guess", "!To update", "!mid.txt")
+	u.ok("consort status --check --ignore e.dat", "!Hint")
+	u.update("echo '# more' >>a.sh", "a.sh has changed", "needs mid.txt")
 }
 
 func statusOnBranches(u *user) {

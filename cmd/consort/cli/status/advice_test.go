@@ -1,7 +1,6 @@
 package status
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -14,7 +13,6 @@ import (
 func (w *world) want(text, commands string) {
 	w.Helper()
 	r, lines := w.report()
-	lines += strings.Join(r.Warnings, "\n")
 	if got := strings.Join(r.Commands, "; "); !strings.Contains(lines, text) || got != commands {
 		w.Errorf("have\n%s\nand the commands %q; want %q and %q", lines, got, text, commands)
 	}
@@ -44,29 +42,36 @@ func TestListedFiles(t *testing.T) {
 	w.step(1).Inputs.Files[w.dir+"/c.dat"] = history.Input{} // uploaded, and not read
 	w.record.KeepNew(w.step(1), w.step(0))
 	w.step(1).Finish()
-	w.want("run it again with these new files added: c.dat", "")
+	w.want("c.dat is new", "")
 
 	New(w.record, w.dir, w.dir).Ignore(w.dir + "/c.dat")
-	w.want("[s] up to date", "")
+	if r, lines := w.report(); !r.UpToDate || len(r.Hints) > 0 {
+		t.Errorf("after --ignore, have\n%s\nwant everything up to date, and no hint", lines)
+	}
 	w.do("rm a.dat")
 	w.want("an argument names the missing file a.dat", "")
 }
 
-func TestNewFileIsNotUploaded(t *testing.T) {
+func TestNewFileForPatternOfRows(t *testing.T) {
 	w := newWorld(t)
-	if err := exec.CommandContext(t.Context(), "git", "init", "-q", w.dir).Run(); err != nil {
-		t.Fatal(err)
-	}
-	w.do("fit <a.dat >s/out; edit b.dat")
-	w.want("b.dat is new", "consort run fit")
+	w.do("row <a.dat >scan/1/n; edit b.dat")
+	sweep := w.step(0)
+	sweep.Options = []history.Option{{Name: "each", Value: "f=@*.dat"}}
+	night := sweep.Inputs.Files[w.dir+"/a.dat"]
+	night.IsOfRow = true
+	sweep.Inputs.Files[w.dir+"/a.dat"] = night
+	w.want("may be out of date: b.dat is new", "consort run --each 'f=@*.dat' row")
 
-	const command = "(cd ./s && consort run --with ../b.dat fit)"
-	w.step(0).Dir += "/s"
-	w.want("b.dat is new", command)
-	w.do("fit <a.dat >s/out")
-	w.step(1).Dir += "/s"
-	w.record.KeepNew(w.step(1), w.step(0))
-	w.want("b.dat is new", command)
+	sweep.Options = append(sweep.Options, history.Option{Name: "without", Value: "b*"})
+	w.do("edit a.dat")
+	w.want("b.dat matches both --each and --without", "")
+}
+
+func TestWithoutOfFailedRun(t *testing.T) {
+	w := newWorld(t)
+	w.do("fit <a.dat >out; fit !fail; edit a.dat")
+	w.step(1).Options = []history.Option{{Name: "without", Value: "a.dat"}, {Name: "without", Value: "notes"}}
+	w.want("a.dat has changed", "consort run --without notes fit")
 }
 
 func TestOrphanedRows(t *testing.T) {

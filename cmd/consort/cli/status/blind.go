@@ -19,13 +19,13 @@ func (t *task) isBlind() bool {
 // judgeUnproven looks at the inputs that put a task after no other one.
 func (p *Project) judgeUnproven(ctx context.Context, t *task) {
 	for _, in := range t.laterInputs {
-		if p.disk.Compare(ctx, in.path, in.Content) != history.Same {
+		if p.compare(ctx, in.path, in.Input) != history.Same {
 			t.outdate(Unknown, p.shown(in.path)+" has changed")
 		}
 	}
 
 	for _, in := range slices.Concat(t.oldOutputs, t.laterInputs) {
-		isOutdated := p.changedSource(ctx, p.record.Origin(t.done, in.path, in.Input)) != ""
+		isOutdated := p.changedSource(ctx, p.origin(t.done, in.path, in.Input)) != ""
 		isRetracted := p.facts.isRetracted(in.path, in.Job, in.Result, in.Content)
 		if isOutdated || isRetracted || p.otherWriter(t, in) != nil {
 			t.assume("unless the script continues from old outputs, such as " + p.shown(in.path))

@@ -19,8 +19,10 @@ type task struct {
 	files    []string
 	leftover []string // earlier runs have written these files, and done has not
 	inputs   []input
-	usedUp   []input // they were rewritten or removed
-	newData  []newData
+	usedUp   []input         // they were rewritten or removed
+	newRows  []string        // new files that a pattern of --each matches
+	guessed  []string        // other new files that resemble its inputs
+	needed   []string        // the inputs of the last successful run, if a later run has failed
 	named    map[string]bool // see history.Step.Named
 	needs    []need
 	isActive bool // it is part of the report
@@ -103,7 +105,7 @@ func (p *Project) isLeftover(s *history.Step, path string) bool {
 	if done == nil || done.HasFailed || !s.Started.Before(done.Started) {
 		return false
 	}
-	return done.Outputs[path].SHA256 == ""
+	return done.Outputs[path].SHA256 == "" && !p.isKeptByMake(s, path)
 }
 
 // belongs reports whether a task has something to show in the project.
@@ -126,11 +128,12 @@ func (p *Project) activate(t *task) {
 		return
 	}
 
-	files := p.record.LoadInputs(t.done).Files
+	files := p.inputsOf(t.done)
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		p.addInput(t, input{Input: files[path], path: path})
 	}
 	p.findNewData(t)
+	p.findNeeded(t)
 	for _, name := range slices.Sorted(maps.Keys(t.done.References)) {
 		if source := p.followed(t.done, name); source != nil {
 			t.needs = append(t.needs, need{task: source, reference: name})

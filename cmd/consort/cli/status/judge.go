@@ -22,7 +22,6 @@ type verdict struct {
 	obstacle  string        // why no command helps
 	edited    []string      // outputs
 	awaited   *history.Step // the run whose files will replace those here
-	unsent    []string      // new data that needs --with
 
 	hasSharedChange bool // in a file that all rows of a sweep get
 
@@ -107,7 +106,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	p.judgeUsedUp(t)
 	p.judgeLineage(ctx, t)
 	p.judgeOtherMaker(t)
-	p.judgeNewData(ctx, t)
+	p.judgeNewRows(t)
 	p.judgeRows(t)
 	p.judgeReferences(t)
 	p.judgeUnproven(ctx, t)
@@ -118,7 +117,7 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 	if in.Access != script.Read {
 		state = t.doubt()
 	}
-	change := p.disk.Compare(ctx, in.path, in.Content)
+	change := p.compare(ctx, in.path, in.Input)
 	name := p.shown(in.path)
 	if change == history.Edited && !in.IsOfRow {
 		t.hasSharedChange = true
@@ -132,7 +131,7 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 	case in.IsOfOtherRow, in.isLostRow(): // see judgeRows
 	case change == history.Edited:
 		t.outdate(state, name+" has changed")
-	case change == history.Missing && in.maker != nil && in.maker.last().Kind != history.Older:
+	case change == history.Missing && in.maker != nil && in.maker.last().Kind == history.Download:
 		in.maker.outdate(Outdated, name+" is missing")
 		if made, _ := p.record.At(p.withoutLinks(in.path)); made.SHA256 != in.SHA256 {
 			t.outdate(state, name+" has changed")
@@ -175,16 +174,24 @@ func (p *Project) judgeOutput(ctx context.Context, t *task, path string) {
 	change := p.disk.Compare(ctx, path, made.Content)
 	latest, isOfLatest := t.done.Outputs[path]
 
+	isAccepted := change == history.Edited && made.Accepted.SHA256 != "" && p.disk.Compare(ctx, path, made.Accepted) == history.Same
+	if isAccepted && t.done.Sweep == "" {
+		t.edited = append(t.edited, path)
+	}
+
 	switch {
-	case change == history.Missing:
+	case change == history.Missing && !p.isIntermediate[path]:
 		t.outdate(Outdated, p.shown(path)+" is missing")
-	case change == history.Edited:
+	case change == history.Edited && !isAccepted:
 		t.outdate(Outdated, p.shown(path)+" was edited")
 		t.edited = append(t.edited, path)
 		t.mustForce = true
 	case p.facts.isRetracted(path, made.Job, made.Result, made.Content):
 		t.outdate(Outdated, p.shown(path)+" is retracted")
 		t.mustForce = true
+		if t.done.IsMake() && change != history.Missing {
+			t.obstacle = "make would keep the retracted file " + p.shown(path)
+		}
 	case isOfLatest && latest.SHA256 != made.SHA256:
 		t.outdate(Outdated, p.shown(path)+" is from another run")
 	}
@@ -269,7 +276,7 @@ func (p *Project) hasOldInputs(ctx context.Context, t *task, s *history.Step) bo
 	for path, f := range p.record.LoadInputs(s).Files {
 		_, isRewritten := s.Outputs[path]
 		counts := !isRewritten && (f.Access == script.Read || isInput[path])
-		if counts && p.disk.Compare(ctx, path, f.Content) != history.Same {
+		if counts && p.compare(ctx, path, f) != history.Same {
 			return true
 		}
 	}
@@ -293,9 +300,19 @@ func (p *Project) propagate() {
 					n.outdate(t.state, fmt.Sprintf("%s needs the original %s", title(t.last()), p.shown(n.path)))
 					again = true
 				}
+				if isDue && !n.mustRun && n.isDeleted() {
+					n.outdate(Outdated, fmt.Sprintf("%s needs the deleted %s", title(t.last()), p.shown(n.path)))
+					again = true
+				}
 			}
 		}
 	}
+}
+
+// isDeleted reports whether the file between two tasks is gone, and no run is about to deliver it.
+func (n need) isDeleted() bool {
+	isRead := n.path != "" && !n.isOrder && !n.isUsedUp
+	return isRead && n.awaited == nil && n.last().Kind == history.Run && !exists(n.path)
 }
 
 // isFresh reports whether a file that gets used up has been written again.

@@ -11,7 +11,8 @@ import (
 
 // A task is up to date only if no source has changed for any run that has made what the task has read. The last run of
 // a command passes its state on through the needs. This file follows the earlier runs, whose files live on as caches,
-// object files and checkpoints. Repeating the command would use such a file again, so the user has to delete it.
+// object files and checkpoints. Repeating the command would use such a file again, so the user has to decide:
+// remove the file, or accept the edit.
 
 // changedSource returns a changed file that a run has read, directly or through other runs, or "".
 func (p *Project) changedSource(ctx context.Context, s *history.Step) string {
@@ -20,10 +21,10 @@ func (p *Project) changedSource(ctx context.Context, s *history.Step) string {
 	}
 	p.changed[s] = ""
 
-	files := p.record.LoadInputs(s).Files
+	files := p.inputsOf(s)
 	for _, path := range slices.Sorted(maps.Keys(files)) {
-		changed := p.changedSource(ctx, p.record.Origin(s, path, files[path]))
-		if changed == "" && p.hasChanged(ctx, s, path) {
+		changed := p.changedSource(ctx, p.origin(s, path, files[path]))
+		if changed == "" && p.hasChanged(ctx, s, path, files[path]) {
 			changed = path
 		}
 		if changed != "" {
@@ -35,20 +36,21 @@ func (p *Project) changedSource(ctx context.Context, s *history.Step) string {
 }
 
 // hasChanged compares an input of a run, unless the command writes that file itself or a job has used the file up.
-func (p *Project) hasChanged(ctx context.Context, s *history.Step, path string) bool {
+func (p *Project) hasChanged(ctx context.Context, s *history.Step, path string, in history.Input) bool {
 	_, isRewritten := s.Outputs[p.withoutLinks(path)]
 	made, isProduct := p.record.At(p.withoutLinks(path))
 	isRemoved := isProduct && made.SHA256 == ""
 	if isRewritten || isRemoved || p.byStep[made.Step] == p.byStep[s] {
 		return false
 	}
-	return p.disk.Compare(ctx, path, s.Inputs.Files[path].Content) != history.Same
+	return p.compare(ctx, path, in) != history.Same
 }
 
 func (p *Project) judgeLineage(ctx context.Context, t *task) {
 	for _, in := range t.inputs {
-		if in.maker == nil && in.Writers != nil && p.disk.Compare(ctx, in.path, in.Content) == history.Same {
-			p.judgeKept(ctx, t, in.path, p.record.Origin(t.done, in.path, in.Input))
+		isOfEarlierRun := in.maker == nil || slices.Contains(in.maker.leftover, p.withoutLinks(in.path))
+		if isOfEarlierRun && in.Writers != nil && p.compare(ctx, in.path, in.Input) == history.Same {
+			p.judgeKept(ctx, t, in.path, p.origin(t.done, in.path, in.Input))
 		}
 	}
 
@@ -56,14 +58,14 @@ func (p *Project) judgeLineage(ctx context.Context, t *task) {
 		if in.maker != nil && in.maker.hasWritten(p.withoutLinks(in.path)) {
 			continue
 		}
-		isStale := p.judgeKept(ctx, t, in.path, p.record.Origin(t.done, in.path, in.Input))
+		isStale := p.judgeKept(ctx, t, in.path, p.origin(t.done, in.path, in.Input))
 		if isStale && len(in.Writers) > 1 { // each command would repeat its update
 			t.mustRun = true
 			t.obstacle = p.shown(in.path) + " must be deleted first"
 		}
 	}
 
-	if len(t.done.Outputs) == 0 { // the run had nothing to do, so the earlier files are still its results
+	if len(t.done.Outputs) == 0 && !t.done.IsMake() { // the run had nothing to do, so the earlier files are still its results
 		for _, path := range t.leftover {
 			if exists(path) {
 				p.judgeKept(ctx, t, path, p.makerOf(path))
@@ -93,14 +95,19 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 
 	t.find(t.doubt(), reason)
 	p.stale[p.withoutLinks(path)] = reason
+	p.staleSources[source] = true
+	if !t.isBlind() {
+		t.obstacle = "a new run would use " + p.shown(path) + " again"
+	}
 	return true
 }
 
 func (p *Project) warnOfStaleFiles() {
 	if len(p.stale) > 0 {
-		p.notef("A new run may keep the outdated data in these files, so delete them before you run their "+
-			"commands again: %s",
-			p.some(slices.Sorted(maps.Keys(p.stale))))
+		p.notef("These files have data from before an edit of %s, and a new run may use them again: %s. If the edit "+
+			`does not affect them, run "consort status --accept FILE" for the edited file. Otherwise move them away, `+
+			"and check the status again.",
+			p.some(slices.Sorted(maps.Keys(p.staleSources))), p.some(slices.Sorted(maps.Keys(p.stale))))
 	}
 }
 

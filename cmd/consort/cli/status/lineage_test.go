@@ -11,8 +11,8 @@ import (
 
 func TestEarlierRuns(t *testing.T) {
 	const (
-		build   = "make <m <k >mo >fo >exe; sim <exe >out; "
-		partial = build + "edit m; make <m <fo ?mo >mo >exe; sim <exe >out; "
+		build   = "cc <m <k >mo >fo >exe; sim <exe >out; "
+		partial = build + "edit m; cc <m <fo ?mo >mo >exe; sim <exe >out; "
 		cache   = "f <raw >cache >out; f <cache >out; "
 		bands   = "add:g <g >res; add:r <r <res >res; s <res >out; edit g; "
 		fit     = "fit:A >chain; plot:A <chain >A; "
@@ -20,17 +20,17 @@ func TestEarlierRuns(t *testing.T) {
 	)
 	for _, c := range []struct{ events, text, commands string }{
 		{partial + "edit k", "[fo] may be out of date: fo has data from before k changed", ""},
-		{partial + "edit k; rm fo", "fo is missing", "make sim"},
-		{build + "make", "[out] up to date", ""},
-		{build + "make; edit k", "again: exe, fo, mo", ""},
-		{build + "make; edit k; rm exe; rm fo; rm mo", "exe is missing", "make sim"},
+		{partial + "edit k; rm fo", "fo has data from before k changed", "cc sim"},
+		{build + "cc", "[out] up to date", ""},
+		{build + "cc; edit k", "again: exe, fo, mo", ""},
+		{build + "cc; edit k; rm exe; rm fo; rm mo", "sim needs the deleted exe", "cc sim"},
 		{cache + "edit notes", "[cache] left over", ""},
 		{cache + "edit raw", "[out] may be out of date", ""},
 		{"f <raw >old; f >out; edit raw", "[old] left over", ""},
 		{"f <raw >c; " + strings.Repeat("f <c >c; ", 120) + "edit raw", "before raw changed", ""},
 		{bands + "edit notes", "If add:g appends to an existing res", "add:g add:r s"},
 		{bands + "add:g <g <res >res", "res must be deleted first", ""},
-		{bands + "add:g <g <res >res; rm res", "res is missing", "add:g add:r s"},
+		{bands + "add:g <g <res >res; rm res", "res has data from before g changed", "add:g add:r s"},
 		{"p:in >db; p:cal <gain <db >db; edit gain", "needs the original db", "p:in p:cal"},
 		{"w <n >z/0 >z/1; edit n; w <n <z/1 >z/0 -z/1", "[z/0] up to date", ""},
 		{"f:1 <p >x; f:2 ?x >x; edit p", "[x] up to date", ""},
@@ -38,7 +38,7 @@ func TestEarlierRuns(t *testing.T) {
 		{fit + "fit:B >chain", "chain now comes from fit:B", "plot:A"},
 		{fit + "plot:B <chain >B; fit:B >chain; plot:B <chain >B", "chain has changed", "plot:A"},
 		{nights + "edit raw/3/b.dat", "[out] up to date", ""},
-		{nights + "edit raw/3/a.dat", "may be out of date: raw/3/a.dat is new", "f"},
+		{nights + "edit raw/3/a.dat", "raw/3/a.dat is new", ""},
 		{"f ?notes >out !blind !partial", "unknown: reads were not observed", ""},
 		{"f ?notes >out !blind; edit notes", "unknown: notes has changed", "f"},
 	} {
@@ -46,7 +46,6 @@ func TestEarlierRuns(t *testing.T) {
 		w.do(c.events)
 		w.record.Prune(w.dir)
 		r, lines := w.report()
-		lines += strings.Join(r.Warnings, "\n")
 		commands := strings.ReplaceAll(strings.Join(r.Commands, " "), "consort run ", "")
 		if !strings.Contains(lines, c.text) || commands != c.commands {
 			t.Errorf("%s\n%s\nand the commands %q; want %q and %q", c.events, lines, commands, c.text, c.commands)

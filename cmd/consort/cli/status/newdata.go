@@ -1,7 +1,6 @@
 package status
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -11,16 +10,10 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/selection"
+	"consort/shared/script"
 )
 
-// newData are files that a task has not read, and that resemble some of its inputs.
-type newData struct {
-	paths    []string
-	isListed bool // the command lists these inputs, so repeating it reads no others
-}
-
-// findNewData also puts a task after those that write its new data.
+// findNewData finds the files that a task has not read, and that resemble some of its inputs.
 func (p *Project) findNewData(t *task) {
 	families := map[string][]input{}
 	products := map[string][]input{} // by script and type
@@ -178,27 +171,25 @@ func (p *Project) addNewData(t *task, read []input, paths []string) {
 	if paths == nil || t.hasPicked(read) {
 		return
 	}
-	found := newData{isListed: t.lists(read)}
 	patterns := t.patterns()
-	hasPattern := found.isListed && covers(patterns, read[0].path)
-	if hasPattern {
-		found.isListed = false
-	}
+	hasPattern := t.lists(read) && covers(patterns, read[0].path)
 
 	for _, path := range paths {
-		if t.isSettled(path) || hasPattern && !covers(patterns, path) {
+		if hasPattern && covers(patterns, path) && excludes(t.last(), t.last().Values("without"), path) {
+			t.obstacle = "the new file " + p.shown(path) + " matches both --each and --without"
+		}
+		if t.isSettled(path) || hasPattern && !covers(patterns, path) || p.hasOwnJob(t, read, path) {
 			continue
 		}
-		if p.hasOwnJob(t, read, path) {
+		if !hasPattern || slices.Contains(t.done.Inputs.Unsent, path) {
+			t.guessed = append(t.guessed, path)
 			continue
 		}
-		found.paths = append(found.paths, path)
-		if maker := p.byStep[p.makerOf(path)]; maker != nil && !found.isListed {
+
+		t.newRows = append(t.newRows, path)
+		if maker := p.byStep[p.makerOf(path)]; maker != nil {
 			t.needs = append(t.needs, need{task: maker, path: path, isDoubt: true})
 		}
-	}
-	if found.paths != nil {
-		t.newData = append(t.newData, found)
 	}
 }
 
@@ -208,8 +199,13 @@ func (t *task) isSettled(path string) bool {
 	if _, isInput := s.Inputs.Files[path]; isInput || slices.Contains(s.Inputs.Ignored, path) {
 		return true
 	}
+	return excludes(s, s.Values("without"), path)
+}
+
+// excludes reports whether patterns of --without in a step's command match a file.
+func excludes(s *history.Step, patterns []string, path string) bool {
 	dir := project.Dir{Here: s.Dir}
-	return dir.Excludes(s.Values("without"), dir.Shown(path))
+	return dir.Excludes(patterns, dir.Shown(path))
 }
 
 // hasOwnJob reports whether another job of the script has read a file in place of some inputs, as with one job a night.
@@ -227,83 +223,79 @@ func (p *Project) hasOwnJob(t *task, read []input, path string) bool {
 	return false
 }
 
-func (p *Project) judgeNewData(ctx context.Context, t *task) {
-	const toIgnore = `If a file does not matter, run "consort status --ignore FILE".`
-	for _, found := range t.newData {
-		reason := p.shown(found.paths[0]) + " is new"
-		if found.isListed {
-			t.find(MaybeOutdated, reason)
-			p.notef("%s names its input files one by one, so run it again with these new files added: %s. "+
-				toIgnore, title(t.done), p.some(found.paths))
+func (p *Project) judgeNewRows(t *task) {
+	if t.newRows != nil {
+		t.outdate(MaybeOutdated, p.shown(t.newRows[0])+" is new")
+	}
+}
+
+// hints has one hint for each directory with new files. A task that runs again anyway needs none.
+func (p *Project) hints(shell Shell) []string {
+	const mostNamed = 3
+
+	files := map[string][]string{}
+	readers := map[string][]string{}
+	for _, t := range p.tasks {
+		if t.mustRun {
 			continue
 		}
-		t.outdate(MaybeOutdated, reason)
-		t.unsent = append(t.unsent, p.unsent(ctx, t, found.paths)...)
-	}
-	if t.unsent != nil {
-		p.notef("%s needs --with to upload these new files: %s. "+toIgnore, title(t.done), p.some(t.unsent))
-	}
-}
-
-// unsent returns those new files that the recorded command would not upload. The user's own are in one directory.
-func (p *Project) unsent(ctx context.Context, t *task, paths []string) (unsent []string) {
-	if p.makerOf(paths[0]) != nil {
-		return nil
-	}
-	s := t.last()
-	sent := slices.DeleteFunc(slices.Collect(maps.Keys(t.named)), func(path string) bool { return history.IsWithin(s.Dir, path) })
-	for _, typed := range s.Values("with") {
-		sent = append(sent, s.Local(typed))
-	}
-
-	list := p.defaultFiles(ctx, s)
-	for _, path := range paths {
-		isSent := list.Has(list.Shown(path)) || covers(sent, path)
-		if !isSent || slices.Contains(t.done.Inputs.Unsent, path) {
-			unsent = append(unsent, path)
+		for _, path := range t.guessed {
+			dir := filepath.Dir(path)
+			files[dir] = append(files[dir], path)
+			readers[dir] = append(readers[dir], title(t.done))
 		}
 	}
-	return unsent
+
+	hints := []string{}
+	for _, dir := range slices.Sorted(maps.Keys(files)) {
+		paths := slices.Compact(slices.Sorted(slices.Values(files[dir])))
+		subject := p.shown(paths[0]) + " is new, and resembles"
+		if len(paths) > 1 {
+			subject = p.some(paths) + " are new, and resemble"
+		}
+
+		if len(paths) > mostNamed {
+			paths = []string{dir}
+		}
+		command := "consort status"
+		for _, path := range paths {
+			command += " --ignore " + shell.quote(p.shown(path))
+		}
+		hints = append(hints, fmt.Sprintf("%s the inputs of %s. Consort only guesses that this matters; to dismiss the hint, run: %s",
+			subject, project.Some(slices.Compact(readers[dir])), command))
+	}
+	return hints
 }
 
-// defaultFiles returns what a step would upload today without naming it. Steps from one directory share the list.
-func (p *Project) defaultFiles(ctx context.Context, s *history.Step) *selection.List {
-	without := s.Values("without")
-	key := strings.Join(append([]string{s.Dir}, without...), "\x00")
-	if p.selected[key] != nil {
-		return p.selected[key]
-	}
-
-	dir := project.Dir{Here: s.Dir}
-	dir.Levels = project.LevelsUp(dir.Shown(project.Of(s.Dir)))
-	request := selection.Request{
-		Dir: dir, Results: s.Dir, Names: []selection.Name{selection.WorkingDir}, Without: without, IsConfirmed: true,
-		Notef: func(string, ...any) {}, // the command says it when it runs
-	}
-	list, err := selection.Select(ctx, request)
-	if err != nil {
-		p.notef("Cannot tell which files a command in %s uploads: %v", p.shown(s.Dir), err)
-		list = &selection.List{Request: request}
-	}
-	p.selected[key] = list
-	return list
-}
-
-// options returns the recorded options, with --with for new data. A --with for a deleted input would be refused.
+// options returns the recorded options. A --with for a deleted input would be refused, and a --without for a needed
+// input would fail again.
 func (t *task) options() []history.Option {
 	s := t.last()
-	options := slices.DeleteFunc(slices.Clone(s.Options), func(o history.Option) bool {
+	return slices.DeleteFunc(slices.Clone(s.Options), func(o history.Option) bool {
+		isExcluded := func(path string) bool { return excludes(s, []string{o.Value}, path) }
+		if o.Name == "without" {
+			return slices.ContainsFunc(t.needed, isExcluded)
+		}
 		return o.Name == "with" && t.isDeleted(s.Local(o.Value))
 	})
-	for _, path := range t.unsent {
-		if relative, err := filepath.Rel(s.Dir, path); err == nil {
-			path = relative
-		}
-		if with := (history.Option{Name: "with", Value: filepath.ToSlash(path)}); !slices.Contains(options, with) {
-			options = append(options, with)
-		}
+}
+
+// findNeeded compares a failed run with the last successful one. A script can do without its own old outputs.
+func (p *Project) findNeeded(t *task) {
+	if !t.last().HasFailed {
+		return
 	}
-	return options
+	for _, s := range slices.Backward(t.steps) {
+		if !s.IsDelivered || s.HasFailed {
+			continue
+		}
+		for path, in := range p.record.LoadInputs(s).Files {
+			if in.Access == script.Read && !slices.Contains(in.Writers, s.Key()) {
+				t.needed = append(t.needed, path)
+			}
+		}
+		return
+	}
 }
 
 // isDeleted reports whether a path is missing, and no earlier step will write there.
@@ -315,10 +307,7 @@ func (t *task) isDeleted(path string) bool {
 // Ignore dismisses the new data and the missing files of rows at or below a path without links. It returns the steps to save.
 func (p *Project) Ignore(path string) (steps []*history.Step) {
 	for _, t := range p.tasks {
-		var files []string
-		for _, found := range t.newData {
-			files = append(files, found.paths...)
-		}
+		files := slices.Concat(t.guessed, t.newRows)
 		for _, in := range t.inputs {
 			if in.isLostRow() {
 				files = append(files, in.path)

@@ -54,13 +54,17 @@ func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
 		return facts, err
 	}
 
-	hasOthers := false
+	var hasOwn, hasOthersPending bool
 	for _, t := range p.tasks {
 		for _, s := range append([]*history.Step{t.done}, t.pending...) {
+			if s == nil {
+				continue
+			}
+			hasOwn = hasOwn || s.Federation == server.ClusterID
+
 			switch {
-			case s == nil:
 			case s.Federation != server.ClusterID:
-				hasOthers = true
+				hasOthersPending = hasOthersPending || !s.IsDelivered
 			case !s.IsDelivered:
 				facts.Progress[s.ID], err = p.askProgress(ctx, c, s)
 			case s.Sweep == "" && (s.Kind == history.Download || len(s.References) > 0):
@@ -71,7 +75,7 @@ func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
 			}
 		}
 	}
-	if hasOthers {
+	if hasOthersPending || !hasOwn { // old trials with "consort dev" are no reason for a warning
 		p.notef("Some jobs were not submitted to %s but to another federation, so their phases and retractions "+
 			"were not checked.", c.Server())
 	}

@@ -2,6 +2,7 @@
 //
 //   - graph.go: the commands in the client's record, and what each needs
 //   - server.go: what only the server knows; judge.go: the states
+//   - changes.go: accepted edits and deleted intermediate files; make.go: the files that make has left alone
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
 //   - blind.go: the files that a job may have read, and that no other rule compares
@@ -18,7 +19,6 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
-	"consort/cmd/consort/cli/selection"
 	"consort/shared/shellword"
 )
 
@@ -50,6 +50,7 @@ type Report struct {
 	Entries  []Entry  `json:"entries"`
 	Commands []string `json:"commands"`
 	Warnings []string `json:"warnings"`
+	Hints    []string `json:"hints"` // guesses, which change no state
 }
 
 // Entry is a job or a sweep with its files.
@@ -78,10 +79,12 @@ type Project struct {
 	resolved map[string]string              // see withoutLinks
 	listed   map[string]map[string][]string // history.Families by directory
 	appeared map[string][]string            // see newOwnFiles
-	selected map[string]*selection.List     // see defaultFiles
 	changed  map[*history.Step]string       // see changedSource
-	stale    map[string]string              // the files to delete, with the reasons
-	warnings []string
+
+	isIntermediate map[string]bool   // by path without links
+	stale          map[string]string // the files that a new run would use again, with the reasons
+	staleSources   map[string]bool   // whose edits these files lack
+	warnings       []string
 }
 
 // New finds the commands of the project at top. here is the working directory.
@@ -91,7 +94,7 @@ func New(record *history.Record, top, here string) *Project {
 		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
-		selected: map[string]*selection.List{},
+		isIntermediate: map[string]bool{}, staleSources: map[string]bool{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {
@@ -107,6 +110,7 @@ func New(record *history.Record, top, here string) *Project {
 	p.orderWriters()
 	p.orderReaders()
 	p.breakCycles()
+	p.findIntermediates()
 	p.tasks = inOrder(p.tasks)
 	return p
 }
@@ -121,7 +125,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	p.propagate()
 	p.warnOfStaleFiles()
 
-	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell)}
+	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell), Hints: p.hints(shell)}
 	for _, t := range p.tasks {
 		p.inheritAssumptions(t)
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
@@ -135,7 +139,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 
 func (p *Project) entriesOf(t *task) (entries []Entry) {
 	if t.done != nil {
-		e := p.entry(t.done, t.files, t.state, t.reason)
+		e := p.entry(t.done, p.shownFiles(t), t.state, t.reason)
 		if t.state == UpToDate {
 			e.Reason = cmp.Or(e.Reason, t.assumption)
 		}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,8 +42,8 @@ func (w *world) write(path string) {
 	}
 }
 
-// do plays events: "edit FILE", "rm FILE", or a script with what it does: <read ?maybe >write -remove !fail !blind !detach
-// !partial, and =argument for a file that counts as read at any site.
+// do plays events: "edit FILE", "rm FILE", "accept FILE", or a script with what it does: <read ?maybe >write -remove !fail
+// !blind !detach !partial, and =argument for a file that counts as read at any site.
 func (w *world) do(events string) {
 	for event := range strings.SplitSeq(events, ";") {
 		switch words := strings.Fields(event); words[0] {
@@ -50,9 +51,18 @@ func (w *world) do(events string) {
 			w.write(filepath.Join(w.dir, words[1]))
 		case "rm":
 			_ = os.Remove(filepath.Join(w.dir, words[1]))
+		case "accept":
+			w.accept(filepath.Join(w.dir, words[1]))
 		default:
 			w.run(words[0], words[1:])
 		}
+	}
+}
+
+func (w *world) accept(path string) {
+	steps, _ := New(w.record, w.dir, w.dir).Accept(w.Context(), history.NewDisk(hashindex.Open("", "")), path)
+	for _, s := range steps {
+		w.record.Add(s)
 	}
 }
 
@@ -73,6 +83,11 @@ func (w *world) run(name string, actions []string) {
 		in.Unobserved = "noatime"
 		w.receive(s)
 	}
+	if s.IsMake() {
+		w.receive(s)
+		w.record.NoteChecked(s)
+		clear(in.Files)
+	}
 	w.scripts[name] = nil
 	for _, action := range actions {
 		switch action {
@@ -92,6 +107,7 @@ func (w *world) run(name string, actions []string) {
 	for family, names := range history.Families(w.dir) {
 		in.Present[family] = history.List{Names: names}
 	}
+	in.NoteCode()
 	if s.IsDelivered {
 		s.Finish()
 	}
@@ -146,7 +162,7 @@ func (w *world) report() (r *Report, lines string) {
 	for _, e := range r.Entries {
 		lines += fmt.Sprintf("%v %s: %s\n", e.Files, e.State, e.Reason)
 	}
-	return r, lines
+	return r, lines + strings.Join(slices.Concat(r.Warnings, r.Hints), "\n")
 }
 
 func (w *world) wantUpdate(r *Report, events string) {
@@ -165,9 +181,7 @@ func TestStatesAndCommands(t *testing.T) {
 		{chain + "edit notes.md", "[fig] up to date", ""},
 		{chain + "edit model", "[fig] out of date: needs chain", "fit plot"},
 		{chain + "edit style", "[chain] up to date", "plot"},
-		{chain + "edit b.fits", "[chain] may be out of date: b.fits is new", "fit plot"},
 		{chain + "other >b.fits", "[chain] up to date", ""},
-		{chain + "rm chain", "[chain] out of date: chain is missing", "fit plot"},
 		{chain + "edit fig", "[fig] out of date: fig was edited", "plot"},
 		{chain + "fit2 <model >chain; edit model", "[fig] out of date: chain has changed", "fit2 plot"},
 		{chain + "fit <model >chain !fail", "[chain] failed", "fit plot"},
@@ -179,8 +193,8 @@ func TestStatesAndCommands(t *testing.T) {
 		{"fit ?empty >chain; edit empty", "[chain] may be out of date", "fit"},
 		{"fit ?notes >chain !blind; plot <chain >fig; edit notes", "[fig] unknown: needs chain", "fit plot"},
 		{"fit ?notes >chain !blind; plot ?notes ?chain >fig !blind", "[fig] up to date", ""},
-		{"fit ?a.fits >chain !blind; edit b.fits", "may be out of date: b.fits is new", "fit"},
-		{"fit ?raw/1/a.dat ?raw/2/a.dat >chain !blind; edit raw/3/a.dat", "raw/3/a.dat is new", "fit"},
+		{"fit ?a.fits >chain !blind; edit b.fits", "b.fits is new", ""},
+		{"fit ?raw/1/a.dat ?raw/2/a.dat >chain !blind; edit raw/3/a.dat", "raw/3/a.dat is new", ""},
 		{"fit ?a.fits >chain; edit b.fits", "[chain] up to date", ""},
 		{"fit <state >state; fit <state >state", "[state] up to date", ""},
 		{"a <y <p >x; b <x >y; edit p", "[y] out of date: needs x", "a b"},
@@ -194,8 +208,8 @@ func TestStatesAndCommands(t *testing.T) {
 		{"a <p >x; b ?x >x; c ?x <q >x; a <p ?x >x; b ?x >x; c ?x <q >x; edit q", "q has changed", "a b c"},
 		{"a <p >x; b ?x >x; a <p >x; c <x >y", "[y] may be out of date: needs x", "b c"},
 		{"b <x >x; a <p >x; b <x >x; edit p", "needs x", "a b"},
-		{"a:1 >1.txt; sum <1.txt >s; a:2 >2.txt", "[s] may be out of date: 2.txt is new", "sum"},
-		{"a:1 >o/1/n.txt; sum <o/1/n.txt >s; a:2 >o/2/n.txt", "o/2/n.txt is new", "sum"},
+		{"a:1 >1.txt; sum <1.txt >s; a:2 >2.txt", "2.txt is new", ""},
+		{"a:1 >o/1/n.txt; sum <o/1/n.txt >s; a:2 >o/2/n.txt", "o/2/n.txt is new", ""},
 		{"a:1 >1.txt; sum <1.txt >s; b:2 >2.txt; a:2 >2.png", "[s] up to date", ""},
 		{"a:1 >1.txt; plot:1 <1.txt >s; a:2 >2.txt; plot:2 <2.txt >t", "[s] up to date", ""},
 		{"a <p >x >log; b >y >log; edit p", "[log y] up to date", "a"},

@@ -1,0 +1,77 @@
+package status
+
+import (
+	"context"
+	"slices"
+
+	"consort/cmd/consort/cli/history"
+	"consort/shared/script"
+)
+
+// compare says how an input has changed. A deleted output of a run counts with the content that the run has delivered,
+// because the state of that run says whether the file would be different today.
+func (p *Project) compare(ctx context.Context, path string, in history.Input) history.Change {
+	change := p.disk.CompareInput(ctx, path, in)
+	if change != history.Missing {
+		return change
+	}
+
+	made, _ := p.record.At(p.withoutLinks(path))
+	switch {
+	case made.SHA256 == "" || made.Step.Kind != history.Run || p.byStep[made.Step] == nil:
+		return history.Missing
+	case in.Allows(history.Input{Content: made.Content}):
+		return history.Same
+	case made.Accepted.SHA256 != "" && made.Accepted.SHA256 == in.SHA256:
+		return history.Same
+	}
+	return history.Edited
+}
+
+// findIntermediates finds the files that a task has certainly read. Deleting such an output outdates nothing.
+func (p *Project) findIntermediates() {
+	for _, t := range p.tasks {
+		for _, in := range t.inputs {
+			if in.maker != nil && in.Access == script.Read {
+				p.isIntermediate[p.withoutLinks(in.path)] = true
+			}
+		}
+		if t.done == nil || !t.done.IsMake() {
+			continue
+		}
+		for path, in := range t.done.Inputs.Files {
+			if in.Access == script.Read && !in.IsUpdated {
+				p.isIntermediate[p.withoutLinks(path)] = true
+			}
+		}
+	}
+}
+
+// shownFiles returns the outputs of a task, without the deleted intermediate files that nobody needs.
+func (p *Project) shownFiles(t *task) []string {
+	if !t.state.IsSettled() {
+		return t.files
+	}
+	return slices.DeleteFunc(slices.Clone(t.files), func(path string) bool { return p.isIntermediate[path] && !exists(path) })
+}
+
+// Accept accepts the present content of the inputs at or below a path without links. It returns the steps to save, and
+// whether any job has used a file there.
+func (p *Project) Accept(ctx context.Context, disk *history.Disk, path string) (steps []*history.Step, isUsed bool) {
+	isMeant := func(file string) bool {
+		isWithin := history.IsWithin(file, path) || history.IsWithin(p.withoutLinks(file), path)
+		isUsed = isUsed || isWithin
+		return isWithin
+	}
+
+	for _, s := range p.record.Steps() {
+		t := p.byStep[s]
+		if t == nil || s.Kind != history.Run || !t.isActive && !history.IsWithin(s.Dir, p.top) {
+			continue
+		}
+		if p.record.Accept(ctx, disk, s, isMeant) {
+			steps = append(steps, s)
+		}
+	}
+	return steps, isUsed
+}

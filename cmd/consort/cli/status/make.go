@@ -1,0 +1,71 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"consort/cmd/consort/cli/history"
+)
+
+// make decides by itself which of its files are out of date. So a successful run stands for the earlier runs of the same
+// command whose files it has left alone: it takes over these files, and the inputs of these runs.
+
+// isKeptByMake reports whether the last run of a command has received the output of an earlier run, and has left it alone.
+func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
+	done := p.byStep[earlier].done
+	if done == nil || !done.IsMake() || done.HasFailed || !earlier.Started.Before(done.Started) {
+		return false
+	}
+	if _, isWritten := done.Outputs[path]; isWritten {
+		return false
+	}
+
+	checked := p.record.LoadInputs(done).Checked
+	if checked == nil { // an older client has recorded the run
+		return true
+	}
+	out := earlier.Outputs[path]
+	f, isReceived := checked[path]
+	return isReceived && (f.SHA256 == out.SHA256 || f.SHA256 == out.Accepted.SHA256)
+}
+
+// inputsOf returns the files on which the results of a run depend. The caller must not change the map.
+func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
+	own := p.record.LoadInputs(s)
+	t := p.byStep[s]
+	if !s.IsMake() || t.done != s {
+		return own.Files
+	}
+
+	files := map[string]history.Input{}
+	for _, earlier := range t.steps {
+		isKept := func(path string) bool { return p.isKeptByMake(earlier, path) }
+		if !slices.ContainsFunc(p.record.Current(earlier), isKept) {
+			continue
+		}
+		for path, old := range p.record.LoadInputs(earlier).Files {
+			f, isReceived := own.Checked[path]
+			switch {
+			case own.Checked == nil:
+				files[path] = old
+			case isReceived:
+				f.Access = max(old.Access, files[path].Access)
+				files[path] = f
+			}
+		}
+	}
+	maps.Copy(files, own.Files)
+
+	key := []string{s.Key()}
+	maps.DeleteFunc(files, func(_ string, f history.Input) bool { return slices.Equal(f.Writers, key) })
+	return files
+}
+
+// origin returns the run that answers for the bytes of an input, or nil.
+func (p *Project) origin(reader *history.Step, path string, in history.Input) *history.Step {
+	s := p.record.Origin(reader, path, in)
+	if t := p.byStep[s]; t != nil && p.makerOf(path) == s && p.isKeptByMake(s, p.withoutLinks(path)) {
+		return t.done
+	}
+	return s
+}

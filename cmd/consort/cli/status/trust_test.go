@@ -1,0 +1,101 @@
+package status
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestHarmlessChanges(t *testing.T) {
+	const (
+		chain = "fit <model <a.fits >chain; plot <chain <style >fig; "
+		build = "make <m <k >mo >fo >exe; sim <exe >out; edit m; make <m <fo >mo >exe; sim <exe >out; "
+		cache = "f <raw >cache >out; f <cache >out; "
+	)
+	for _, c := range []struct{ events, text, commands string }{
+		{build + "edit notes", "[exe fo mo] up to date", ""},
+		{build + "edit k", "[exe fo mo] out of date: k has changed", "make sim"},
+		{build + "edit k; make", "[out] up to date", ""},
+		{build + "edit k; make; make; edit k", "k has changed", "make sim"},
+		{build + "edit k; make !fail", "k has changed", "make sim"},
+		{build + "edit k; gmake", "k has changed", "make sim"},
+		{build + "rm k; make", "[exe fo mo] up to date", ""},
+		{build + "rm fo", "[exe mo] up to date", ""},
+		{build + "edit fo; make", "[fo] left over", ""},
+		{"make <c >d >o; edit c; make <c <d >d >o", "[d o] up to date", ""},
+		{"gen <p >k; make <m <k >mo >fo; edit m; make <m >mo; edit p", "[fo mo] out of date: needs k", "gen make"},
+		{"make <m <k >mo >fo; f <fo >cache >out; f <cache >out; edit m; make <m >mo", "[out] up to date", ""},
+
+		{chain + "edit model; accept model", "[fig] up to date", ""},
+		{chain + "edit model; accept model; edit model", "model has changed", "fit plot"},
+		{chain + "edit model; edit style; accept model", "style has changed", "plot"},
+		{chain + "edit chain; accept chain", "[fig] up to date", ""},
+		{chain + "edit chain; accept chain; edit model", "overwrite your edits", "fit plot"},
+		{build + "edit k; accept k", "[out] up to date", ""},
+		{cache + "edit raw; accept raw", "[out] up to date", ""},
+		{"f <code <raw >cache >out; f <code <cache >out; edit code", "a new run would use cache again", ""},
+
+		{chain + "rm chain", "[fig] up to date", ""},
+		{chain + "rm chain; edit model", "[fig] out of date: needs chain", "fit plot"},
+		{chain + "rm chain; edit style", "plot needs the deleted chain", "fit plot"},
+		{chain + "fit <model >chain; rm chain", "chain has changed", "fit plot"},
+		{chain + "rm fig", "fig is missing", "plot"},
+		{chain + "tex <fig <ms >pdf; rm chain; rm fig; edit ms", "ms has changed", "fit plot tex"},
+		{cache + "rm cache", "[out] up to date", ""},
+		{cache + "rm cache; edit raw", "before raw changed", "f"},
+
+		{chain + "edit b.fits", "b.fits is new, and resembles the inputs of fit. Consort only guesses that this matters", ""},
+	} {
+		w := newWorld(t)
+		w.do(c.events)
+		r, lines := w.report()
+		commands := strings.ReplaceAll(strings.Join(r.Commands, " "), "consort run ", "")
+		if !strings.Contains(lines, c.text) || commands != c.commands {
+			t.Errorf("%s\n%s\nand the commands %q; want %q and %q", c.events, lines, commands, c.text, c.commands)
+		}
+		if len(r.Commands) > 0 || len(r.Warnings) == 0 {
+			w.wantUpdate(r, c.events)
+		}
+	}
+}
+
+func TestLastMakeIsNeverPruned(t *testing.T) {
+	w := newWorld(t)
+	w.do("make <k >exe; edit k; make; " + strings.Repeat("f >out; ", 120) + "edit notes")
+	w.record.Prune(w.dir)
+	w.want("[exe] up to date", "")
+}
+
+func TestMakeOfOlderClient(t *testing.T) {
+	w := newWorld(t)
+	w.do("make <m <k >mo >fo; edit m; make <m >mo")
+	w.step(1).Inputs.Checked = nil
+	w.want("[fo mo] up to date", "")
+	w.do("edit k")
+	w.want("k has changed", "consort run make")
+}
+
+func TestOnlyCodeChangesNotebook(t *testing.T) {
+	w := newWorld(t)
+	save := func(count, code, text string) {
+		data := `{"nbformat": 4, "cells": [{"cell_type": "markdown", "source": "` + text + `"},
+			{"cell_type": "code", "execution_count": ` + count + `, "source": "` + code + `"}]}`
+		if err := os.WriteFile(filepath.Join(w.dir, "a.ipynb"), []byte(data), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	save("1", "x = 1", "Fit")
+	w.do("nb <a.ipynb >out")
+	save("22", "x = 1", "The fit")
+	w.want("[out] up to date", "")
+
+	save("22", "x = 1 # slope", "The fit")
+	w.want("a.ipynb has changed", "consort run nb")
+	w.do("accept a.ipynb")
+	save("23", "x = 1 # slope", "The fit")
+	w.want("[out] up to date", "")
+	save("23", "x = 2 # slope", "The fit")
+	w.want("a.ipynb has changed", "consort run nb")
+}
