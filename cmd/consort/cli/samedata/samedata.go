@@ -228,6 +228,8 @@ func (c *comparer) compareContents(name string, x, y *source) (Result, error) {
 		return c.compareVOTable(x, y, maxTokenBytes)
 	case format == table.Unknown:
 		return c.withoutTolerance(bytesDiffer, "files of this format"), nil
+	case x.isHTML():
+		return c.compareHTML(name, x, y)
 	}
 	return c.compareText(name, x, y)
 }
