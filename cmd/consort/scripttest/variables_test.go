@@ -62,6 +62,12 @@ func TestNotebookRuns(t *testing.T) {
 	u.ok("consort run --env BAND=r nb/analysis.ipynb; cmp nb/analysis.ipynb "+testdata("analysis.ipynb"),
 		"band r", "!home directory", "!Debugger")
 	u.ok(export+"nb/analysis.executed.ipynb; consort reproduce --site local -y ~/s.crate.zip", "identical")
+
+	const exits = `echo '{"nbformat": 4, "nbformat_minor": 4, "metadata": {}, "cells": [{"cell_type": "code", "metadata": {},
+		"outputs": [], "execution_count": null, "source": "import os, sys; sys.exit(int(os.environ[\"N\"]))"}]}' >e.ipynb; `
+	u.ok(exits+"consort run --env N=0 e.ipynb", "!SystemExit", "!To exit")
+	u.ok("sed -i 's/null/7/' e.ipynb; consort status --check")
+	u.want(3, "consort run --env N=3 e.ipynb")
 }
 
 func TestProgressBarOnTerminal(t *testing.T) {

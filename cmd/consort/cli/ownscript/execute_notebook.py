@@ -96,6 +96,15 @@ def execute(path: str, scratch: str) -> None:
     record = client.process_message
 
     def show_and_record(message: Any, *place: Any) -> Any:
+        # begin sys.exit: IPython treats the call as a mistake, with a traceback and a warning
+        content = message["content"]
+        if content.get("ename") == "SystemExit":
+            return None
+        if content.get("name") == "stderr":
+            content["text"] = re.sub(r".*UserWarning: To exit: use 'exit'.*\n.*\n", "", content["text"])
+            if not content["text"]:
+                return None
+        # end sys.exit
         show(message)
         return record(message, *place)
 
@@ -107,6 +116,14 @@ def execute(path: str, scratch: str) -> None:
         try:
             client.execute(stdout=log, stderr=subprocess.STDOUT)
         except nbclient.exceptions.CellExecutionError as error:
+            # begin sys.exit: the kernel reports the argument only as a text
+            if error.ename == "SystemExit":
+                if error.evalue in ("", "None", "False"):
+                    sys.exit(0)
+                if re.fullmatch(r"-?[0-9]+", error.evalue):
+                    sys.exit(int(error.evalue))
+                fail(error.evalue)
+            # end sys.exit
             if error.ename == "KeyboardInterrupt":
                 fail("The notebook was interrupted.")
             fail(f"{error.ename}: {error.evalue}")

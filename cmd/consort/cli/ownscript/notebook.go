@@ -30,8 +30,20 @@ func (s *Script) notebookRunner() string {
 			return earlier
 		}
 	}
+	if s.IsForOlderSite || !mayExit.MatchString(string(s.notebookCode)) {
+		return escape(releasedRunner())
+	}
 	return escape(runner)
 }
+
+var (
+	mayExit    = lazyregexp.New(`(?i)exit`)
+	exitBlocks = lazyregexp.New(`(?s) *# begin sys\.exit.*?# end sys\.exit\n`)
+)
+
+// releasedRunner is for the notebooks that do not call sys.exit. They keep the digests by which --reuse and --key find
+// their jobs.
+func releasedRunner() string { return exitBlocks.ReplaceAllString(runner, "") }
 
 // notPython matches a cell in another language, and the lines with shell commands or magics of IPython.
 var notPython = lazyregexp.New(`\A\s*%%(bash|sh|script|html|latex|markdown|writefile|file)\b(?s:.*)|(?m:^[ \t]*[!%].*)`)
