@@ -232,8 +232,7 @@ func (c *crateExport) save(ctx context.Context) error {
 	})
 
 	if err == nil && c.export.OnlyRead {
-		c.notify("A script can depend on a file that it never reads, for example by checking that the file "+
-			"exists, and the crate leaves such files out. Before you publish the crate, run once: consort reproduce %s", c.system.quote(c.file))
+		c.notify("Test the crate before you publish it: consort reproduce %s", c.system.quote(c.file))
 	}
 	return err
 }

@@ -45,8 +45,8 @@ code first.
 
 --check needs no server. It shows that the crate is consistent, but not who created it.
 
-The report begins with the files for which the crate was created. A different CPU can change the last digits of numbers;
-to accept that, repeat the command with --tolerance 1e-9. The jobs do not run again.
+The last line is the verdict on the files for which the crate was created. A different CPU can change the last digits of
+numbers; to accept that, repeat the command with --tolerance 1e-9. The jobs do not run again.
 
 Exit status: 0 nothing differs; 1 a file differs, a job fails, or the crate is not consistent; 3 nothing differs, but some
 jobs could not run, a step or a named file was not compared, a step is missing, or with --check a job has no signature.`
@@ -204,10 +204,12 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	crate, keys := r.run.Crate, slices.Sorted(maps.Keys(report.Keys))
 	r.say("%s is consistent: %s, %s, %s. This does not prove who created it.", name,
 		study.Count(len(crate.Steps), "step"), study.Count(report.Jobs, "job"), study.Count(report.Files, "file"))
-	r.say("The records of the jobs were checked, but not the crate's web page (%s) or the descriptions in the "+
-		"metadata, so do not rely on those texts.", project.Some(report.Unverified))
-	for _, key := range keys {
-		r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
+	if r.check {
+		r.say("The records of the jobs were checked, but not the crate's web page (%s) or the descriptions in the "+
+			"metadata, so do not rely on those texts.", project.Some(report.Unverified))
+		for _, key := range keys {
+			r.say("Key of the site %s: it has signed %s.", key, study.Count(report.Keys[key], "job"))
+		}
 	}
 	for _, text := range crate.LeftOut[:min(len(crate.LeftOut), most)] {
 		r.say("The crate's author left out: %s", adviceForAuthor.ReplaceAllString(text, ""))

@@ -24,13 +24,12 @@ type reproductionReport struct {
 	LargestAccepted float64                    `json:"largestAccepted,omitempty"`
 }
 
-// report prints the verdict, saves the results, and returns the exit status.
+// report saves the results, and returns the exit status. Its last line is the verdict, which can be the error.
 func (r *reproduction) report(ctx context.Context) error {
 	subjects, err := r.run.Subjects()
 	if err != nil {
 		return err
 	}
-	r.saySubjects(subjects)
 	r.saySteps(r.run.Steps)
 	accepted := r.sayTolerance()
 
@@ -39,7 +38,11 @@ func (r *reproduction) report(ctx context.Context) error {
 		r.say("The reproduction has produced %s: see %s", study.Count(saved, "file"), r.dir)
 	}
 
+	r.saySubjects(subjects)
 	status := r.status(subjects)
+	if err == nil && status == nil {
+		r.say("Reproduced: %s.", subjectsSummary(subjects))
+	}
 	if r.output == jsonFormat {
 		err = errors.Join(err, r.printJSON(reproductionReport{
 			Same: status == nil, Subjects: subjects, Steps: r.run.Steps, Gaps: r.run.Crate.Gaps,

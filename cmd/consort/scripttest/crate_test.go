@@ -318,10 +318,11 @@ func TestCrateAfterExpiry(t *testing.T) {
 		expire.Token = coordtest.Alice
 		f.Do(expire)
 	}
-	u.until(in + crateOf + "fig --dry-run 2>&1 | tr -d '\\n' | grep -q '1 in git.*files of 3 jobs have expired'")
+	u.ok(in + "mv renamed ~/aside")
+	u.until(in + crateOf + "fig --dry-run 2>&1 | tr -d '\\n' | grep 'nor in git.*loose' | grep -q 'files of 3 jobs have expired'")
 
-	u.ok(in+crateOf+"fig --yes --to ~/whole.zip", "!cannot run")
-	u.ok(in+"rm renamed; "+crateOf+"fig --yes", "neither in the project nor in git (add with --input): loose", "cannot run", "such as loose")
+	u.ok(in+crateOf+"fig --yes", "neither in the project nor in git (add with --input): loose", "cannot run", "such as loose")
+	u.ok(in+"mv ~/aside renamed; "+crateOf+"fig --yes --to ~/whole.zip", "!cannot run")
 	u.ok(in+"consort reproduce --site rome -y ~/whole.zip", "fig: identical", "sweep s: identical")
 }
 

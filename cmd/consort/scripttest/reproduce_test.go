@@ -167,11 +167,12 @@ func TestFigureRunsAgain(t *testing.T) {
 
 	atEmptyDev(t, `consort reproduce --yes `+u.home+`/s.crate.zip
 		for f in figure3.p{df,ng}; do cmp s-reproduced/$f `+u.home+`/study/work/$f; done`,
-		"site oslo SHA256:", "site rome SHA256:", "in a sandbox", "sweep scan: identical (3 of 3", "sweep periods: identical (3 of 3",
+		"in a sandbox", "sweep scan: identical (3 of 3", "sweep periods: identical (3 of 3",
 		"job of draw: the same data", "figure3.svg: the files differ only in random ids")
 
 	u.want(1, `consort reproduce --check ~/s; cd ~/s; for f in record/{1-scan.jsonl,study.json} tables/1-scan.ecsv; do
 			old=$(sha256sum <$f); sed -i 's/"0\.25"/"0.15"/g; s/= 0\.25/= 0.15/' $f; new=$(sha256sum <$f)
 			sed -i "s/${old::64}/${new::64}/"'; s/"0\.25"/"0.15"/g; s/= 0\.25/= 0.15/' ro-crate-*
-		done; consort reproduce --check .`, "is consistent", "signed statement names different values")
+		done; consort reproduce --check .`, "site oslo SHA256:", "site rome SHA256:",
+		"is consistent", "signed statement names different values")
 }

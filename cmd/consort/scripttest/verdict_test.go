@@ -28,7 +28,7 @@ func TestVerdictIsAboutTheFigure(t *testing.T) {
 	u.want(1, in+export+"c; "+elsewhere, "c: identical, but made from the author's copy of a", "the job has failed")
 
 	const crate = "consort crate --yes --replace --to ~/s.crate.zip "
-	u.want(1, in+crate+"a b c; "+elsewhere, "a: failed", "a is not reproduced; b, c are the same, but", "its own directory")
+	u.want(1, in+crate+"a b c; "+elsewhere, "a: failed", "a is not reproduced; b, c are the same, but")
 	u.ok(in + "grep 2 new/2-two/note; grep 3 new/3-three/note")
 
 	u.want(3, enter("sample")+`consort run --name s --each n=1,2,3 sh -c 'echo $0 >y' {n}; `+crate+"s/2/y s/3/y; "+runCrate+" --rows 1",

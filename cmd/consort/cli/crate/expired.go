@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/project"
-	"consort/shared/study"
 )
 
 // search looks on this machine for files that the server no longer has. It takes a file only by its SHA-256, and reads
@@ -33,17 +32,12 @@ func (e *Export) recoverExpired(ctx context.Context) error {
 	}
 
 	repositories := s.onDisk(ctx, lost)
-	inProject := len(e.recovered)
 	for _, dir := range repositories {
 		if err := s.inGit(ctx, dir); err != nil && ctx.Err() == nil {
 			e.Warnf("Warning: cannot search the git repository %s for expired files: %v", dir, err)
 		}
 	}
 
-	if len(e.recovered) > 0 {
-		e.Notef("Found %d of %s by their checksums: %d in the project, and %d in git.",
-			len(e.recovered), study.Count(len(lost), "expired file"), inProject, len(e.recovered)-inProject)
-	}
 	for _, en := range e.settle() {
 		e.leftOut.Add(expired, en.Name)
 	}

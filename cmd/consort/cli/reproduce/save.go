@@ -91,7 +91,6 @@ func (r *Run) separateSteps() {
 		name := notInName.ReplaceAllString(study.StepName(&r.Crate.Steps[f.step]), "_")
 		r.last[i].place = fmt.Sprintf("%d-%.40s/%s", f.step+1, name, f.place)
 	}
-	r.Notef("Two steps have results with the same name, so each step gets its own directory.")
 }
 
 // haveCollision reports whether one step's file is another step's file or directory, also on a disk that ignores case.

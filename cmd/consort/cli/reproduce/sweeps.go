@@ -305,10 +305,6 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *Tally
 	if step.Sweeps = append(step.Sweeps, g.name); err == nil && change.Kept > 0 {
 		r.Notef("The sweep %s reuses %s from an earlier command. To start from scratch, give another --name.", g.name, study.Count(change.Kept, "row"))
 	}
-	if err == nil && change.Replaced > 0 {
-		r.Notef("The sweep %s reruns %s from an earlier command, because that command had different inputs or "+
-			"trusted other sites.", g.name, study.Count(change.Replaced, "row"))
-	}
 	return err
 }
 
