@@ -35,6 +35,7 @@ type Request struct {
 
 	Script      string // may be empty
 	Image       string // travels as a package
+	Stdout      string // the file that gets the job's standard output; the shell has emptied it
 	Sweep       string // its name
 	Code        []byte // the command, the script and its modules; only for a sweep
 	Checkpoints project.Checkpoints

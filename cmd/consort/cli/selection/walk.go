@@ -22,6 +22,9 @@ var errTooMany = fmt.Errorf("there are %w; start in a smaller directory, or use 
 
 // leave records why a path is left out. The first reason that has a message stays, because it is the most specific one.
 func (w *walk) leave(p string, why Reason) {
+	if p == w.Stdout && why != Excluded {
+		why = Unneeded
+	}
 	if old := w.leftOut[p]; old != Excluded && old.Message() == "" {
 		w.leftOut[p] = why
 	}
