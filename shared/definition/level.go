@@ -23,6 +23,8 @@ const (
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
 	switch {
+	case d.Script != nil && (d.Script.Stdin != "" || d.Script.Stdout != ""):
+		return LevelFifthRelease
 	case d.Script != nil && d.Script.Place != "", d.IsScriptInParts():
 		return LevelFourthRelease
 	case d.Reproduction != nil && (d.Reproduction.Sites != nil || len(d.Files) > MaxScriptFiles):

@@ -31,6 +31,11 @@ type Script struct {
 	Line  string            `toml:"line" json:"line,omitempty"`
 	Named map[string]string `toml:"named" json:"named,omitempty"`
 
+	// Stdin is the file of FolderFile that the command gets as its standard input. Its standard output also becomes the
+	// result at Stdout. Both are stored paths.
+	Stdin  string `toml:"stdin,omitempty" json:"stdin,omitempty"`
+	Stdout string `toml:"stdout,omitempty" json:"stdout,omitempty"`
+
 	// PythonPath comes before the PYTHONPATH of the site. Relative entries start at Directory.
 	PythonPath []string `toml:"python_path,omitempty" json:"python_path,omitempty"`
 	// Secrets has the environment variable for each secret parameter; see script.Secret.
@@ -66,6 +71,8 @@ func (l *lint) checkScript(d *Definition) {
 	if s.Platform != "" && !ids.ValidName(s.Platform) {
 		l.add("script.platform", "must be a name such as linux-64")
 	}
+	l.checkScriptStream(d, "script.stdin", s.Stdin)
+	l.checkScriptStream(d, "script.stdout", s.Stdout)
 	l.checkScriptSite(d)
 	l.checkScriptVariables(d)
 	l.checkLongText("script.line", s.Line)
@@ -84,6 +91,16 @@ func (l *lint) checkScript(d *Definition) {
 	if len(d.Aliases)+len(d.Config) > 0 || d.Opus != nil || slices.ContainsFunc(d.Parameters, isUnsigned) {
 		l.add("script", "cannot be used with aliases, config, opus, defaults of parameters, or secret parameters "+
 			"that script.secrets does not list")
+	}
+}
+
+func (l *lint) checkScriptStream(d *Definition, key, path string) {
+	switch {
+	case path == "":
+	case filelist.CheckPath(path) != nil:
+		l.add(key, `must be a relative path without ".."`)
+	case d.Script.Batch != nil, d.OwnSite().InPlace != nil:
+		l.add(key, "cannot be used with a job script, or with a job that runs in place")
 	}
 }
 

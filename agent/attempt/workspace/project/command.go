@@ -33,6 +33,9 @@ import (
 func enterCommand(r *workspace.Described, start string) []string {
 	shell, run := r.Permission.Setup.Shell(), r.Exports+`exec "$@"`
 	b := r.Bundle.Definition.JobScript()
+	if s := r.Bundle.Definition.Script; s.Stdin != "" {
+		run += " <" + shellword.Quote(script.ResultPath(s.Directory, s.Stdin))
+	}
 	if b == nil {
 		return []string{shell, "-c", `cd "$1" && shift && ` + run, "consort", start}
 	}
@@ -200,6 +203,11 @@ func copyLog(e *workspace.Ended, log string, dir *os.Root, name string) error {
 	if target, _ := dir.Readlink(name); target == "" { // the script has replaced or removed it
 		return nil
 	}
+	return writeLog(e, log, dir, name)
+}
+
+// writeLog replaces a file by a whole copy of a log.
+func writeLog(e *workspace.Ended, log string, dir *os.Root, name string) error {
 	from, _, err := e.Dir.Open(e.Dir.MetaFile(log))
 	if err != nil {
 		return err

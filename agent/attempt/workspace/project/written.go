@@ -50,6 +50,10 @@ func Compare(
 	}
 	untouched := untouched(e, c.Given)
 	collectAbove(e)
+	if d.Script.Stdout != "" {
+		saveStdout(e, d.Script)
+		delete(untouched, d.Script.Stdout)
+	}
 
 	err = e.ReadWork(d, func(work definition.WorkFolder, _ definition.Values) {
 		c.Unchanged, c.passedOn = unchanged(ctx, e, work, c.Given, d.Script.Directory, untouched)
