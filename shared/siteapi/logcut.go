@@ -25,3 +25,8 @@ func MissingInLog(size, fullSize int64) int64 {
 	}
 	return fullSize - size + LogCutSize
 }
+
+// CutNoteStart returns the first words of the note about a log whose middle was removed.
+func CutNoteStart(log string, fullSize int64) string {
+	return fmt.Sprintf("%s has %d bytes, but logs are limited", log, fullSize)
+}

@@ -101,8 +101,8 @@ func (u *Uploader) storeLog(ctx context.Context, k logFile, proofOfEmpty string)
 
 	size := part.size()
 	if part.line != "" {
-		u.Notes.Add("%s has %d bytes, but logs are limited to %d MiB, so %d bytes were removed from its middle",
-			k.name, full, siteapi.MaxLog>>20, full-part.head-part.tail)
+		u.Notes.Add("%s to %d MiB, so %d bytes were removed from its middle",
+			siteapi.CutNoteStart(k.name, full), siteapi.MaxLog>>20, full-part.head-part.tail)
 	}
 	if size < full {
 		u.Logger.Warn("a file that the code wrote is too large; only part of it is stored", "file", k.name, "bytes", full, "kept", size)
