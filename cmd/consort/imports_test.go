@@ -136,7 +136,7 @@ var clientLayers = [][]string{
 	{"cmd/consort/cli/selection"},
 	{"cmd/consort/cli/history", "cmd/consort/cli/citation"},
 	{"cmd/consort/cli/project", "cmd/consort/cli/hashindex", "cmd/consort/cli/ownscript/lists", "cmd/consort/cli/leaks",
-		"cmd/consort/cli/samedata", "cmd/consort/cli/remote", "cmd/consort/cli/screen",
+		"cmd/consort/cli/samedata", "cmd/consort/cli/remote", "cmd/consort/cli/screen", "cmd/consort/cli/streams",
 		"cmd/consort/cli/move/installation"},
 }
 

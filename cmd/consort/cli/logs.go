@@ -42,6 +42,9 @@ type logFlags struct {
 	mayFillGap     func() bool // while it is true, a gap waits for the stored log
 	allParts       bool        // begin with the first part of a job with checkpoints
 	offset         int64       // where to begin
+
+	onGap     func()       // replaces the messages about missing parts; may be nil
+	onRestart func() error // is called before the log of a further attempt; may be nil
 }
 
 func (f *logFlags) add(cmd *cobra.Command) {
@@ -115,6 +118,11 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 			if err := a.catchUp(ctx, c, id, stream, from, chunk.Epoch, out); err != nil {
 				return err
 			}
+			if f.onRestart != nil {
+				if err := f.onRestart(); err != nil {
+					return err
+				}
+			}
 			epoch, offset = chunk.Epoch, 0
 			continue
 		}
@@ -122,7 +130,7 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 		if chunk.Offset > offset && waits {
 			chunk.Data, chunk.Next = nil, offset
 		} else if chunk.Offset > offset {
-			a.notify("(%s are missing: the server has only the end of this log)", bytesText(chunk.Offset-offset))
+			a.reportGap(f, "(%s are missing: the server has only the end of this log)", bytesText(chunk.Offset-offset))
 		}
 		if _, err := out.Write(chunk.Data); err != nil {
 			return err
@@ -132,7 +140,7 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 		empty := len(chunk.Data) == 0
 		if empty && (chunk.Complete || !f.follow) {
 			if f.follow && offset > siteapi.MaxLog/2 {
-				a.warnOfCutLog(ctx, c, id, epoch, stream)
+				a.warnOfCutLog(ctx, c, id, epoch, stream, f)
 			}
 			return nil
 		}
@@ -182,8 +190,16 @@ func (a *App) catchUp(ctx context.Context, c *userapi.Client, id, stream string,
 	return nil
 }
 
+func (a *App) reportGap(f logFlags, format string, args ...any) {
+	if f.onGap != nil {
+		f.onGap()
+		return
+	}
+	a.notify(format, args...)
+}
+
 // warnOfCutLog is for a log that was followed: the stored log has other offsets after its cut than the growing one.
-func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, epoch uint64, stream string) {
+func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, epoch uint64, stream string, f logFlags) {
 	job, err := c.Job(ctx, id)
 	if err != nil {
 		return
@@ -194,7 +210,7 @@ func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, ep
 	}
 	for _, l := range job.Attempts[i].Logs {
 		if l.Name == stream && l.FullSize > l.Size {
-			a.notify("(this log has %s and was truncated, so lines may be missing above; to see both the start "+
+			a.reportGap(f, "(this log has %s and was truncated, so lines may be missing above; to see both the start "+
 				"and the end of the log, run the command without -f)",
 				bytesText(l.FullSize))
 		}

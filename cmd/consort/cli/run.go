@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,6 +16,7 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/ownscript"
+	"consort/cmd/consort/cli/streams"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/ids"
@@ -56,6 +56,9 @@ type scriptRun struct {
 	isOthersSweep bool             // another project has submitted the stored sweep
 	record        *history.Record
 
+	stdout           *streams.Output // nil unless standard output can be an output of the job
+	hasWarnedOfInput bool
+
 	sbatchWords      []string
 	isSbatch         bool // the command is "consort sbatch"
 	hasSaidDirectory bool
@@ -77,6 +80,9 @@ sweep:NAME/RESULT by one path for each row.
 The command shows the job's log, and then downloads its new and changed files, even after a failure. A file that you have
 edited meanwhile is kept, and files that are replaced move to .consort-replaced. Hidden files, code and files
 outside the project are downloaded only with --fetch. Ctrl-C asks whether to abort the job.
+
+As in a shell, "consort run ./model <input.dat >table.dat" passes the input, and records the table as an output. Both
+must be files of the project. This does not apply to sweeps, job scripts, --detach, --key and --reuse.
 
 With --checkpoint, the script is interrupted (as by Ctrl-C) shortly before its time limit, or when it is preempted. It
 then restarts at the same site with the files that it has written. --duration is then the time limit of each part.
@@ -292,7 +298,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	asked.IsConfirmed = r.yes
 	asked.IsRepeatable = r.flags.reuse || r.flags.key != ""
 	for _, stream := range []any{r.Out, r.Err} {
-		if info := statOf(stream); info != nil {
+		if info := streams.Stat(stream); info != nil {
 			asked.Own = append(asked.Own, info)
 		}
 	}
@@ -301,11 +307,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 			asked.Secret = append(asked.Secret, info)
 		}
 	}
-	readsInput := r.flags.rows == "-" || r.isSbatch
-	if in := statOf(r.In); in != nil && !readsInput && (in.Size() > 0 || in.Mode().Type() == fs.ModeNamedPipe) {
-		r.notify("Warning: standard input is not passed to the script. To read from a file, write: consort run sh " +
-			"-c 'COMMAND < FILE'")
-	}
+	r.findStreams()
 	for i, word := range asked.Words {
 		if asked.Words[i], err = r.withWholeID(ctx, word); err != nil {
 			return err
@@ -326,6 +328,8 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	}
 	r.record = r.script.Origin.Record
 	r.followRenames(r.record)
+	r.forgetContinuedOutput()
+	r.warnOfUnusedInput()
 	if err := r.applySlurmOptions(ctx); err != nil {
 		return err
 	}
@@ -346,12 +350,6 @@ func (r *scriptRun) withWholeID(ctx context.Context, word string) (string, error
 	}
 	id, err := r.c.FindID(ctx, m[2])
 	return m[1] + id + m[3], err
-}
-
-func statOf(stream any) fs.FileInfo {
-	f, _ := stream.(*os.File)
-	info, _ := f.Stat() // nil for other streams
-	return info
 }
 
 // canAsk reports whether a person reads and answers.

@@ -68,6 +68,9 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 	if r.script.Earlier != nil {
 		return nil
 	}
+	if again := r.fitStreams(answers, err); again != nil {
+		return again
+	}
 	if refusal := r.refuseOlderForParts(answers, err); refusal != nil {
 		return refusal
 	}

@@ -58,6 +58,8 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 	step := origin.Step
 	step.Options = r.options
 	step.Words = r.asked.Words
+	step.Stdin = r.script.Stdin()
+	step.Stdout = origin.Stdout
 	step.Sweep = r.asked.Sweep
 	step.Federation = r.federation
 	step.Inputs = r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@")))

@@ -6,17 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/signal"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
-	"unicode"
-
-	"golang.org/x/sync/errgroup"
 
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/receive"
@@ -62,7 +56,7 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	}
 	job, err := r.c.Job(context.WithoutCancel(ctx), made.ID)
 	if err != nil {
-		return adviseAttaching(err, made.ID)
+		return adviseAttaching(err, attachWords(made.ID, &r.script.Origin))
 	}
 	if r.isSbatch {
 		return r.finishSbatchJob(ctx, job)
@@ -110,7 +104,9 @@ func adviseAttaching(err error, id string) error {
 // finishJob follows a job, fetches its files, and returns its status.
 func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *receive.Origin) error {
 	id := job.ID
-	err := r.follow(ctx, job)
+	r.connectStdout(origin)
+	err := r.follow(ctx, job, origin.Stream)
+	r.warnOfUnusedInput()
 	if ctx.Err() != nil {
 		var stop func()
 		ctx, stop, err = r.offerAbort(ctx, "job "+id, func(ctx context.Context) error {
@@ -128,7 +124,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	back := &scriptFiles{scriptRun: r, origin: origin, said: map[fileTopic][]string{}}
 	if err == nil {
 		for _, note := range r.warningsOf(job, siteapi.NoteRemoved) {
-			r.insist("Warning: %s", note)
+			if origin.Stdout == "" || !isAboutCutStdout(job, note) {
+				r.insist("Warning: %s", note)
+			}
 		}
 	}
 	if err == nil && origin.InPlace == "" {
@@ -142,8 +140,9 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	}
 	back.finish(ctx)
 	if err != nil {
-		return adviseAttaching(err, id)
+		return adviseAttaching(err, attachWords(id, origin))
 	}
+	r.warnOfIncompleteOutput(job, origin)
 	for _, warning := range origin.RemovalWarnings(job) {
 		r.insist("Warning: %s", warning)
 	}
@@ -221,70 +220,6 @@ func (r *scriptRun) offerAbort(
 		return ctx, stop, fmt.Errorf("%s continues; to stop it, run: consort %s abort %s", what, kind, id)
 	}
 	return ctx, stop, abort(ctx)
-}
-
-// follow says what a job waits for, and copies its logs until it has ended or is HELD.
-func (r *scriptRun) follow(ctx context.Context, job *userapi.Job) error {
-	if r.python != nil {
-		return r.checkEnded(ctx, job)
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var logs errgroup.Group
-	var hasEnded atomic.Bool
-	startLogs := sync.OnceFunc(func() {
-		for stream, to := range map[string]io.Writer{"stdout": r.Out, "stderr": r.Err} {
-			if r.output == jsonFormat {
-				to = r.Err
-			}
-			if r.isSbatch { // the logs are in files
-				to = io.Discard
-			}
-			f := logFlags{follow: true, allParts: true, mayFillGap: func() bool { return !isTerminal(to) && !hasEnded.Load() }}
-			out, closeOut := forLog(to)
-			logs.Go(func() error {
-				err := errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut())
-				if _, isLocal := errors.AsType[*fs.PathError](err); isLocal {
-					cancel(err)
-				}
-				return err
-			})
-		}
-	})
-
-	sayDirectory := sync.OnceFunc(func() {
-		if r.account.AsWritten {
-			running, _ := r.c.Job(ctx, job.ID) // the wait reports an error
-			r.sayDirectory(running)
-		}
-	})
-	shown, begun := "", time.Now()
-	doc, err := r.c.Wait(ctx, job.Ref(), userapi.WaitOptions{Every: 2 * time.Second, Update: func(doc *uws.Job) {
-		info, line := cmp.Or(doc.Info, new(uws.JobInfo)), shown
-		if doc.Phase != uws.Queued && info.Site != "" {
-			line = fmt.Sprintf("Job %s runs at %s, with %s.", job.ID, info.Site, r.grantText(job))
-			defer startLogs()
-			defer sayDirectory()
-		} else if doc.Phase == uws.Queued && time.Since(begun) > time.Second {
-			line = fmt.Sprintf("Job %s waits: %s", job.ID, cmp.Or(info.Reason, "it is queued"))
-		}
-		if withoutDigits(line) != withoutDigits(shown) { // a reason can have a progress
-			shown = line
-			r.notify("%s", safeLine(line))
-		}
-	}})
-	if hasEnded.Store(true); err != nil || !doc.Phase.Final() || doc.Phase == uws.Archived {
-		err = cmp.Or(context.Cause(ctx), err)
-		cancel(nil)
-		_ = logs.Wait() // they have been stopped
-		return err
-	}
-	startLogs()
-	return logs.Wait()
-}
-
-func withoutDigits(text string) string {
-	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // linuxSignals are in the order of their numbers, which other systems do not share.

@@ -15,6 +15,7 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
+	"consort/cmd/consort/cli/streams"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -83,7 +84,7 @@ func (r *scriptRun) readTable(ctx context.Context) error {
 		return err
 	}
 	defer file.Close()
-	r.asked.Own = append(r.asked.Own, statOf(file)) // further rows are no edit of the script
+	r.asked.Own = append(r.asked.Own, streams.Stat(file)) // further rows are no edit of the script
 	table, notes, err := sweep.ReadRows(ctx, io.NewSectionReader(file, 0, size), sweep.Choice{})
 	renamed, columnErr := sweep.ParseColumns(r.flags.columns)
 	if err := cmp.Or(err, columnErr); err != nil {

@@ -72,7 +72,7 @@ func statusOnBranches(u *user) {
 	u.ok("git checkout -q -; consort status --check", "fit.sh A", "!fit.sh B")
 	u.ok("git checkout -q other; touch run.log; consort run -q plot.sh | tee run.log; consort status --check", "fit.sh B")
 
-	u.ok("consort run -q date +%N >chain.txt; consort run -q plot.sh; consort prov cite fig.txt", "a step is missing")
+	u.ok("consort run -q date +%N | cat >chain.txt; consort run -q plot.sh; consort prov cite fig.txt", "a step is missing")
 }
 
 func statusWithOptions(u *user) {

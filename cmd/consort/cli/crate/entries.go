@@ -157,9 +157,10 @@ func (e *Export) describeInput(en *entry, uploads map[string][]string) {
 }
 
 func (e *Export) describeResult(en *entry, j *userapi.JobRecord, isLarge bool) {
-	directory := ""
+	directory, isPrinted := "", false
 	if p := e.projects[j.Code]; p != nil {
 		directory = p.script.Directory
+		isPrinted = p.script.Stdout != "" && en.Path == p.script.Stdout
 	}
 	written := script.ResultPath(directory, en.Path)
 	en.names = append(en.names, written)
@@ -185,6 +186,8 @@ func (e *Export) describeResult(en *entry, j *userapi.JobRecord, isLarge bool) {
 	switch {
 	case e.OnlyRead && isUnseen && !en.isSubject && !e.isPassedOn[en.SHA256]:
 		en.unlessAdded = hidden
+	case isPrinted && !en.isSubject && !e.isPassedOn[en.SHA256]: // it is often a log
+		en.unlessAdded = "saved standard output that no later step has read (add with --with)"
 	case isLarge:
 		en.unlessAdded = "large intermediate files, of which only the SHA-256 is recorded (add with --all-files)"
 	}

@@ -29,9 +29,12 @@ func (s *Step) Values(option string) (values []string) {
 	return values
 }
 
-// Named returns all that can be a path or a pattern in the arguments and in --each.
+// Named returns all that can be a path or a pattern in the arguments and in --each, and the standard input.
 func (s *Step) Named() map[string]bool {
 	named := map[string]bool{}
+	if s.Stdin != "" {
+		named[filepath.Join(s.Dir, s.Stdin)] = true
+	}
 	for _, word := range slices.Concat(s.Words, s.Values("each")) {
 		named[s.Local(word)] = true
 		for part := range strings.FieldsFuncSeq(word, func(r rune) bool { return strings.ContainsRune(`=,@"`, r) }) {

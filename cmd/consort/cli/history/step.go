@@ -11,10 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"consort/shared/filelist"
+	"consort/shared/shellword"
 )
 
 // Kind says which command a Step stands for.
@@ -46,6 +48,9 @@ type Step struct {
 	Options []Option `json:"options,omitempty"`
 	Words   []string `json:"words,omitempty"` // the script and its arguments; of a download, all that follows "consort"
 	Main    string   `json:"main,omitempty"`  // the script
+	// Stdin and Stdout are the files of "<input.dat >table.dat", relative to Dir.
+	Stdin  string `json:"stdin,omitempty"`
+	Stdout string `json:"stdout,omitempty"`
 	// References has each JOB or sweep:NAME whose results the command names, with the Key of its step or "".
 	References map[string]string `json:"references,omitempty"`
 	AtSite     string            `json:"atSite,omitempty"`   // where the outputs stay
@@ -147,12 +152,30 @@ func (s *Step) Key() string {
 	}
 
 	text := fmt.Sprintf("%q %q", s.alias(), words)
+	text += shellword.Redirections(s.Stdin, s.Stdout, strconv.Quote)
 	for job, key := range s.References {
 		if key != "" {
 			text = strings.ReplaceAll(text, ":"+job+"/", key)
 		}
 	}
 	return filelist.Hash([]byte(text))[:16]
+}
+
+// Line returns the script with its arguments and redirections.
+func (s *Step) Line() string {
+	return shellword.Join(s.Words) + shellword.Redirections(s.Stdin, s.Stdout, shellword.Quote)
+}
+
+// ForgetStdout takes a file from the step whose standard output it was, because another command writes to it too.
+func (r *Record) ForgetStdout(path string) error {
+	s := r.last(path).Step
+	if s == nil || s.Stdout == "" || filepath.Join(s.Dir, s.Stdout) != path {
+		return nil
+	}
+	r.LoadInputs(s)
+	s.Stdout = ""
+	delete(s.Outputs, path)
+	return r.Save(s)
 }
 
 // IsWithin reports whether a path is a directory or is below it.

@@ -97,14 +97,14 @@ func MayBeSource(f filelist.Entry) bool {
 // Name returns the name in the definition.
 func (s *Script) Name() string { return script.Name(cmp.Or(s.main, s.Words[0])) }
 
-// Title returns the start of Line, with at most so many printable characters.
+// Title returns the start of Line and its redirections, with at most so many printable characters.
 func (s *Script) Title(most int) string {
 	return usertext.Shorten(strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, s.Line()), most)
+	}, s.Line()+s.redirections()), most)
 }
 
 func (s *Script) document() table {
@@ -126,6 +126,7 @@ func (s *Script) document() table {
 		"script": definition.Script{
 			Key: s.Key, Directory: s.Origin.Directory, Platform: s.platform, Line: s.Title(4000), Named: s.namedFiles(),
 			Place: s.place(), Site: site, Batch: s.Batch, PythonPath: s.jobPythonPath(), Secrets: secrets,
+			Stdin: s.storedOrNone(s.Stdin()), Stdout: s.storedOrNone(s.Origin.Stdout),
 		},
 		"run": run,
 		"output": []table{

@@ -104,7 +104,7 @@ func (s *Script) selectFiles(ctx context.Context) error {
 		Script: s.main, Image: s.Image, Sweep: s.Sweep, Checkpoints: s.Origin.Checkpoints, Own: s.Own, Secret: s.Secret,
 		OnlyNamed: s.OnlyNamed, SkipsNotebooks: s.SkipsNotebooks, IsConfirmed: s.IsConfirmed, IsRepeatable: s.IsRepeatable,
 		Produced: s.Origin.Products, CommandID: s.Origin.CommandID, Main: s.Origin.Main,
-		Hashes: s.Origin.Hashes, Notef: s.Notef,
+		Stdout: s.Origin.Stdout, Hashes: s.Origin.Hashes, Notef: s.Notef,
 	}
 	if s.Account.InPlace == nil {
 		request.Imported = s.importedFiles()

@@ -9,7 +9,7 @@
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
-//   - parts.go: the option --checkpoint
+//   - parts.go: the option --checkpoint; streams.go: its standard input and output
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
 //   - listsecrets.go: keys and variables in lists
 //   - variables.go, pythonpath.go, secrets.go: its environment; notebook.go: how a notebook is executed
@@ -55,6 +55,9 @@ type Command struct {
 	Secret               []fs.FileInfo                    // keys and tokens, which are never sent
 	Account              *Account
 	Resources            map[string]string // by definition.ResourceKeys; #SBATCH lines add to them
+
+	StdinFile, StdoutFile string // the absolute paths of the files that the shell has connected, or ""
+	IsDetached            bool   // the command does not wait for the job
 
 	Env         []string                         // each is NAME or NAME=VALUE
 	SecretNames []string                         // of variables
@@ -113,6 +116,7 @@ type Script struct {
 	receipt        *definition.Receipt
 
 	main     string // its path; empty if the command is only a program of the site
+	stdin    string // see Stdin
 	argv     []string
 	given    []string // what the arguments name in all rows
 	platform string
@@ -176,7 +180,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 			s.selectFiles, s.notePrivateEdits, s.readSecrets, s.findDependencies)
 	} else {
 		err = runSteps(ctx, s.checkOptions, s.findProgram, s.identifyMain, s.readWith, s.readArguments, s.readShellWords,
-			s.bindOptions, s.spool, s.bindJobScript, s.nameRowFiles, s.readCheckpoints, s.chooseDirectory,
+			s.bindOptions, s.spool, s.bindJobScript, s.nameRowFiles, s.readCheckpoints, s.readStreams, s.chooseDirectory,
 			s.selectFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys)
 	}
 	if err != nil {

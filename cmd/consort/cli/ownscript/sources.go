@@ -97,7 +97,8 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 	return sources
 }
 
-// inputOf describes an uploaded file. The script and the files of rows count as read, whatever the site reports.
+// inputOf describes an uploaded file. The script, its standard input and the files of rows count as read, whatever the
+// site reports.
 func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 	f := s.files.File(p)
 	input := history.Input{
@@ -108,7 +109,7 @@ func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 	if f.SHA256 == e.SHA256 {
 		input.Content = history.ContentOf(f.Info, e.SHA256)
 	}
-	if input.IsOfRow || p == s.main {
+	if input.IsOfRow || p == s.main || p == s.stdin {
 		input.Access = script.Read
 	}
 	return input

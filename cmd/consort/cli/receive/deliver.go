@@ -36,6 +36,12 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 	if err := o.checkPlace(d.Dir); err != nil {
 		return Report{}, err
 	}
+	if printed := o.cutStdout(d, &out); printed != nil {
+		if err := o.takeStdout(ctx, d, printed); err != nil {
+			return Report{}, err
+		}
+	}
+
 	var held []Withheld
 	d.Files, held = o.admit(ctx, d, out)
 	if sweep != "" {

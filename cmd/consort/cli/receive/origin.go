@@ -13,6 +13,7 @@ import (
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/streams"
 	"consort/shared/delivery"
 )
 
@@ -45,6 +46,10 @@ type Origin struct {
 	Federation   string `json:"federation,omitempty"`   // the id of the cluster that has the job
 
 	Checkpoints project.Checkpoints `json:"checkpoints,omitempty"`
+
+	Stdout      string          `json:"stdout,omitempty"` // the path of ">table.dat", if that file is an output
+	Stream      *streams.Output `json:"-"`                // nil unless this command has that file as its standard output
+	LacksStdout bool            `json:"-"`                // the file is incomplete, and there is no Stream
 
 	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
 

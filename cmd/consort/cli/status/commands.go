@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"consort/cmd/consort/cli/history"
+	"consort/shared/shellword"
 )
 
 // Shell is what reads the commands: a POSIX shell, or PowerShell.
@@ -95,14 +96,18 @@ type commandWriter struct {
 	*Project
 	Shell
 	variables map[*task]string // for the new jobs that later commands name
+	isLater   map[*task]bool   // its command must name a job whose id is not known yet
 }
 
 func (p *Project) commands(shell Shell) []string {
-	w := commandWriter{p, shell, map[*task]string{}}
+	w := commandWriter{p, shell, map[*task]string{}, map[*task]bool{}}
 	for _, t := range p.tasks {
 		for _, n := range t.needs {
 			namesNewJob := n.reference != "" && isJob(n.reference) && n.mustRun
-			if namesNewJob && w.variables[n.task] == "" {
+			switch {
+			case w.isLater[n.task], namesNewJob && hasStreams(n.last()): // --detach would give its id, but drop its streams
+				w.isLater[t] = true
+			case namesNewJob && w.variables[n.task] == "":
 				w.variables[n.task] = fmt.Sprint("job", len(w.variables)+1)
 			}
 		}
@@ -115,6 +120,8 @@ func (p *Project) commands(shell Shell) []string {
 	return lines
 }
 
+func hasStreams(s *history.Step) bool { return s.Stdin != "" || s.Stdout != "" }
+
 func (w commandWriter) linesOf(t *task) []string {
 	s := t.last()
 	switch {
@@ -124,6 +131,9 @@ func (w commandWriter) linesOf(t *task) []string {
 		return []string{w.attach(t.awaited, w.quote(t.awaited.ID))}
 	case t.obstacle != "":
 		w.notef("No command can be suggested for %s, because %s.", title(s), t.obstacle)
+		return nil
+	case w.isLater[t]:
+		w.notef("After these commands, run consort status again to get the command for %s.", title(s))
 		return nil
 	case s.Kind == history.Older:
 		return nil
@@ -149,7 +159,8 @@ func (w commandWriter) linesOf(t *task) []string {
 		words = append(words, "--")
 	}
 
-	line := w.line(w.shown(s.Dir), variable, "consort run "+w.join(s, append(words, s.Words...)))
+	command := "consort run " + w.join(s, append(words, s.Words...)) + shellword.Redirections(s.Stdin, s.Stdout, w.quote)
+	line := w.line(w.shown(s.Dir), variable, command)
 	if variable == "" {
 		return []string{line}
 	}
@@ -165,6 +176,10 @@ func (w commandWriter) attach(s *history.Step, quotedJob string) string {
 			command += " --" + o.Name + " " + w.quote(o.Value)
 			dir = w.shown(s.Dir)
 		}
+	}
+	if s.Stdout != "" {
+		command += shellword.Redirections("", s.Stdout, w.quote)
+		dir = w.shown(s.Dir)
 	}
 	return w.line(dir, "", command)
 }

@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/receive"
+	"consort/cmd/consort/cli/streams"
+	"consort/shared/shellword"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+)
+
+// This file is about "consort run ./model <input.dat >table.dat".
+
+// findStreams offers the files of standard input and output to the script.
+func (r *scriptRun) findStreams() {
+	r.asked.IsDetached = r.detach || r.isSbatch
+	r.asked.StdinFile = streams.Input(r.In)
+	if r.stdout = r.openStdout(); r.stdout != nil {
+		r.asked.StdoutFile = r.stdout.Path
+	}
+}
+
+func (r *scriptRun) openStdout() *streams.Output {
+	if r.output == jsonFormat || r.flags.dryRun {
+		return nil
+	}
+	return streams.OpenOutput(r.Out, r.Err)
+}
+
+// forgetContinuedOutput is for "for …; do consort run …; done >all.txt", whose first command has recorded the file.
+func (r *scriptRun) forgetContinuedOutput() {
+	if err := r.record.ForgetStdout(streams.Continued(r.Out)); err != nil {
+		r.notify("Warning: %v", err)
+	}
+}
+
+// warnOfUnusedInput can be called again, because the program before a pipe may be slow to start.
+func (r *scriptRun) warnOfUnusedInput() {
+	isUsed := r.script == nil || r.script.Stdin() != "" || r.flags.rows == "-" || r.isSbatch
+	if isUsed || r.hasWarnedOfInput || !streams.HasInput(r.In) {
+		return
+	}
+	r.hasWarnedOfInput = true
+	advice := "Save the input as a file in the project, and write: consort run SCRIPT <FILE"
+	if r.script.IsStdinInProject() {
+		advice = "For this kind of job, write: consort run sh -c 'COMMAND <FILE'"
+	}
+	r.insist("Warning: standard input is not passed to the script. %s", advice)
+}
+
+// fitStreams gives up the streams if the server, or each site that could run the job, is too old for them.
+func (r *scriptRun) fitStreams(answers *userapi.SiteAnswers, err error) error {
+	what := "the server"
+	if !isTooNewForServer(err) {
+		if err != nil || slices.ContainsFunc(answers.Sites, mayRun) {
+			return nil
+		}
+		old := slices.IndexFunc(answers.Sites, needsNewerAgent)
+		if old < 0 {
+			return nil
+		}
+		what = "the agent of " + answers.Sites[old].Site
+	}
+
+	typed := r.script.LeaveOutStreams()
+	if typed == "" {
+		return nil
+	}
+	r.hasWarnedOfInput = true
+	r.insist("Warning: %s needs an upgrade to pass standard input and to record standard output. Until then, write: "+
+		"consort run sh -c %s", what, shellword.Quote(r.script.Line()+typed))
+	return errScriptChanged
+}
+
+// connectStdout lets an origin write to standard output, if that is the file which its job has as an output.
+func (r *scriptRun) connectStdout(origin *receive.Origin) {
+	if r.attach != "" {
+		r.stdout = r.openStdout()
+	}
+	if r.stdout != nil && origin.Stdout != "" && r.stdout.Path == origin.Local(origin.Stdout) {
+		origin.Stream = r.stdout
+	}
+}
+
+// attachWords returns what follows --attach in the command that gets all files of a job.
+func attachWords(id string, origin *receive.Origin) string {
+	if origin.Stdout == "" {
+		return id
+	}
+	here := project.Dir{Here: realPath(".")}
+	return id + shellword.Redirections("", here.Shown(origin.Local(origin.Stdout)), shellword.Quote)
+}
+
+// isAboutCutStdout reports whether a note concerns only the log, because the result with standard output is whole.
+func isAboutCutStdout(job *userapi.Job, note string) bool {
+	return slices.ContainsFunc(lastAttempt(job).Logs, func(l userapi.StoredLog) bool {
+		return l.Name == "stdout" && strings.HasPrefix(note, siteapi.CutNoteStart(l.Name, l.FullSize))
+	})
+}
+
+func (r *scriptRun) warnOfIncompleteOutput(job *userapi.Job, origin *receive.Origin) {
+	switch {
+	case origin.LacksStdout:
+		r.insist("Warning: %s does not have the job's whole standard output. Complete it with: consort run --attach %s",
+			origin.Stdout, attachWords(job.ID, origin))
+	case origin.Stream != nil && origin.Stream.HasGap:
+		r.insist("Warning: a part of the job's standard output is missing in %s, because the log was too long.", origin.Stdout)
+	}
+}

@@ -1,0 +1,83 @@
+package streams
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"hash"
+	"io"
+	"os"
+)
+
+// Output is a file that a shell has opened for this command alone, as with ">table.dat". It is written only through the
+// inherited descriptor, because the shell may pass that descriptor to further commands.
+type Output struct {
+	Path   string // absolute, without links
+	HasGap bool   // a part of what the job has printed is missing
+
+	file    *os.File
+	written int64
+	sum     hash.Hash
+}
+
+// OpenOutput returns nil unless out is an empty regular file that is not appended to, and differs from messages.
+func OpenOutput(out, messages any) *Output {
+	f, info := open(out)
+	if !isAtStart(f, info) || info.Size() > 0 || isAppending(f) || os.SameFile(info, Stat(messages)) {
+		return nil
+	}
+	path := pathOf(f, info)
+	if path == "" {
+		return nil
+	}
+	return &Output{Path: path, file: f, sum: sha256.New()}
+}
+
+func (o *Output) Write(data []byte) (int, error) {
+	n, err := o.file.Write(data)
+	o.written += int64(n)
+	o.sum.Write(data[:n])
+	return n, err
+}
+
+// SHA256 returns the checksum of what this command has written.
+func (o *Output) SHA256() string { return hex.EncodeToString(o.sum.Sum(nil)) }
+
+// IsShared reports whether another process has added to the file, or has shortened it.
+func (o *Output) IsShared() bool {
+	info := Stat(o.file)
+	return info == nil || info.Size() != o.written || !isAt(o.file, o.written)
+}
+
+// Rewind empties the file, unless it is shared.
+func (o *Output) Rewind() error {
+	if o.IsShared() {
+		return nil
+	}
+	if err := o.file.Truncate(0); err != nil {
+		return err
+	}
+
+	o.written = 0
+	o.sum.Reset()
+	o.HasGap = false
+	_, err := o.file.Seek(0, io.SeekStart)
+	return err
+}
+
+// Replace gives the file the content of another one, unless it is shared.
+func (o *Output) Replace(path string) error {
+	from, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+
+	if o.IsShared() {
+		return nil
+	}
+	if err := o.Rewind(); err != nil {
+		return err
+	}
+	_, err = io.Copy(o, from)
+	return err
+}

@@ -1,0 +1,67 @@
+// Package streams finds out what a shell has connected to the standard input and output of this program. It never moves
+// the offset of an input, because a loop around the command may be reading from the same descriptor.
+package streams
+
+import (
+	"io"
+	"io/fs"
+	"os"
+)
+
+// Input returns the absolute path of a regular file that nobody has begun to read, or "".
+func Input(stream any) string {
+	f, info := open(stream)
+	if !isAtStart(f, info) {
+		return ""
+	}
+	return pathOf(f, info)
+}
+
+// HasInput reports whether a stream has data that seem to be meant for this command. The list of a "while read" loop is
+// not, and neither is the idle pipe that a workflow tool leaves open.
+func HasInput(stream any) bool {
+	f, info := open(stream)
+	if info != nil && info.Mode().Type() == fs.ModeNamedPipe {
+		return hasPipedInput(f, info)
+	}
+	return isAtStart(f, info) && info.Size() > 0
+}
+
+// Continued returns the absolute path of a regular file that already has content, or "".
+func Continued(stream any) string {
+	f, info := open(stream)
+	if info == nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return ""
+	}
+	return pathOf(f, info)
+}
+
+// Stat returns nil for a stream that is no open file.
+func Stat(stream any) fs.FileInfo {
+	_, info := open(stream)
+	return info
+}
+
+func open(stream any) (*os.File, fs.FileInfo) {
+	f, _ := stream.(*os.File)
+	info, _ := f.Stat() // nil for other streams
+	return f, info
+}
+
+func isAtStart(f *os.File, info fs.FileInfo) bool {
+	return info != nil && info.Mode().IsRegular() && isAt(f, 0)
+}
+
+func isAt(f *os.File, offset int64) bool {
+	now, err := f.Seek(0, io.SeekCurrent)
+	return err == nil && now == offset
+}
+
+// pathOf returns "" for a file that has no name any more, like that of a here-document.
+func pathOf(f *os.File, info fs.FileInfo) string {
+	path := nameOf(f)
+	if named, err := os.Stat(path); err != nil || !os.SameFile(info, named) {
+		return ""
+	}
+	return path
+}

@@ -1,0 +1,16 @@
+//go:build !linux && !darwin
+
+package streams
+
+import (
+	"io/fs"
+	"os"
+)
+
+// PowerShell has no "<", and its ">" is a pipe. So no stream counts as a file here.
+
+func nameOf(*os.File) string { return "" }
+
+func isAppending(*os.File) bool { return true }
+
+func hasPipedInput(*os.File, fs.FileInfo) bool { return true }
