@@ -19,7 +19,6 @@ import (
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
-	"consort/shared/shellword"
 )
 
 // State is the state of an Entry. The texts are also in the JSON output.
@@ -192,7 +191,7 @@ func (p *Project) Steps(name, path string) (steps []*history.Step) {
 	return steps
 }
 
-func title(s *history.Step) string { return cmp.Or(s.Title, shellword.Join(s.Words)) }
+func title(s *history.Step) string { return cmp.Or(s.Title, s.Line()) }
 
 func (p *Project) shown(path string) string {
 	relative, _ := filepath.Rel(p.here, path) // it can be on another drive
