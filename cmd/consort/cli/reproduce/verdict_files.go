@@ -146,6 +146,8 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 				"the new file (use another --name to run again)")
 		case !r.has(a.SHA256) && project.IsHiddenOutput(script.ResultPath("", a.Path)): // such as a cache, which the author has never seen
 			f = f.with(NotCompared, "the bytes differ, but the crate leaves out this hidden file")
+		case !r.has(a.SHA256) && source.Definition.Script != nil && a.Path == source.Definition.Script.Stdout: // often a log
+			f = f.with(NotCompared, "the bytes differ, but the crate leaves out this saved standard output")
 		case !r.has(a.SHA256):
 			f = f.with(Different, "the bytes differ; the data are not compared, because the crate has only the "+
 				"file's SHA-256 (supply the original with --input)")
