@@ -107,6 +107,7 @@ func (r *scriptRun) warnOfIncompleteOutput(job *userapi.Job, origin *receive.Ori
 		r.insist("Warning: %s does not have the job's whole standard output. Complete it with: consort run --attach %s",
 			origin.Stdout, attachWords(job.ID, origin))
 	case origin.Stream != nil && origin.Stream.HasGap:
-		r.insist("Warning: a part of the job's standard output is missing in %s, because the log was too long.", origin.Stdout)
+		r.insist("Warning: a part of the job's standard output is missing in %s, because the log was too long.",
+			origin.Stdout)
 	}
 }

@@ -22,7 +22,8 @@ func saveStdout(e *workspace.Ended, s *definition.Script) {
 		err = placeStdout(e, s.Stdout, size)
 	}
 	if err != nil {
-		e.Notes.Add("the standard output is only in the log, and not in %.200q: %v", script.ResultPath(s.Directory, s.Stdout), err)
+		e.Notes.Add("the standard output is only in the log, and not in %.200q: %v",
+			script.ResultPath(s.Directory, s.Stdout), err)
 	}
 }
 
