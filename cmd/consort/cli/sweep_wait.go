@@ -50,12 +50,12 @@ Exit status:
 func (a *App) waitForSweep(
 	ctx context.Context, c *userapi.Client, name string, limit time.Duration,
 ) (*userapi.Sweep, error) {
-	return a.followSweep(ctx, c, name, limit, &sweepProgress{})
+	return a.followSweep(ctx, c, name, limit, &waitProgress{})
 }
 
 // followSweep is waitForSweep with a choice of the progress.
 func (a *App) followSweep(
-	ctx context.Context, c *userapi.Client, name string, limit time.Duration, line *sweepProgress,
+	ctx context.Context, c *userapi.Client, name string, limit time.Duration, line *waitProgress,
 ) (*userapi.Sweep, error) {
 	ctx, cancel := withOptionalTimeout(ctx, limit)
 	defer cancel()
@@ -115,17 +115,17 @@ func failureLines(s *userapi.Sweep, name string) []string {
 	return lines
 }
 
-// sweepProgress shows a sweep while the user waits. On a terminal it rewrites one line. Elsewhere it prints a line at
+// waitProgress shows a sweep or a job while the user waits. On a terminal it rewrites one line. Elsewhere it prints a line at
 // the start, at the end, and at most one a minute between them.
-type sweepProgress struct {
-	app      *App
-	rewrites bool
+type waitProgress struct {
+	app       *App
+	rewrites  bool
 	isPassing bool // the terminal's line is erased at the end, and other streams get no line at the start or the end
-	shown    string
-	shownAt  time.Time
+	shown     string
+	shownAt   time.Time
 }
 
-func (p *sweepProgress) show(s *userapi.Sweep, outage error) {
+func (p *waitProgress) show(s *userapi.Sweep, outage error) {
 	parts := []string{s.Name, fmt.Sprintf("%d of %d ended", s.Counts.Ended(), s.Counts.Rows), countsText(s.Counts)}
 	if left := timeLeftText(s); left != "" {
 		parts = append(parts, left+" left")
@@ -133,14 +133,16 @@ func (p *sweepProgress) show(s *userapi.Sweep, outage error) {
 	if parts = append(parts, s.Reason); outage != nil {
 		parts = append(parts, outage.Error()+"; retrying")
 	}
-	line := progressLine(parts)
+	p.put(progressLine(parts), s.HasEnded())
+}
 
+func (p *waitProgress) put(line string, isLast bool) {
 	switch {
 	case p.app.quiet || line == p.shown:
 		return
 	case p.rewrites:
 		fmt.Fprintf(p.app.Err, "\r\x1b[K%s", truncate(line, p.app.terminalWidth(p.app.Err)-1))
-	case s.HasEnded() && !p.isPassing || time.Since(p.shownAt) >= time.Minute:
+	case isLast && !p.isPassing || time.Since(p.shownAt) >= time.Minute:
 		fmt.Fprintln(p.app.Err, line)
 	default:
 		return
@@ -148,11 +150,12 @@ func (p *sweepProgress) show(s *userapi.Sweep, outage error) {
 	p.shown, p.shownAt = line, time.Now()
 }
 
-func (p *sweepProgress) end() {
+func (p *waitProgress) end() {
 	switch {
 	case !p.rewrites || p.shown == "":
 	case p.isPassing:
 		fmt.Fprint(p.app.Err, "\r\x1b[K")
+		p.shown = ""
 	default:
 		fmt.Fprintln(p.app.Err)
 	}

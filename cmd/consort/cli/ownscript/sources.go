@@ -112,7 +112,8 @@ func (s *Script) modified(f script.File) time.Time {
 	return info.ModTime()
 }
 
-// inputOf describes an uploaded file. The script and the files of rows count as read, whatever the site reports.
+// inputOf describes an uploaded file. The script, its standard input and the files of rows count as read, whatever the
+// site reports.
 func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 	f := s.files.File(p)
 	input := history.Input{
@@ -123,7 +124,7 @@ func (s *Script) inputOf(p string, e filelist.Entry) history.Input {
 	if f.SHA256 == e.SHA256 {
 		input.Content = history.ContentOf(f.Info, e.SHA256)
 	}
-	if input.IsOfRow || p == s.main {
+	if input.IsOfRow || p == s.main || p == s.stdin {
 		input.Access = script.Read
 	}
 	return input

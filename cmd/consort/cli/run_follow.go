@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"golang.org/x/sync/errgroup"
+
+	"consort/cmd/consort/cli/receive"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// follow says what a job waits for, and copies its logs until it has ended or is HELD.
+func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receive.Origin) error {
+	file := origin.Stream
+	if r.python != nil {
+		return r.checkEnded(ctx, job)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var logs errgroup.Group
+	var hasEnded atomic.Bool
+	startLogs := sync.OnceFunc(func() {
+		for stream, to := range map[string]io.Writer{"stdout": r.Out, "stderr": r.Err} {
+			if r.output == jsonFormat {
+				to = r.Err
+			}
+			if r.isSbatch { // the logs are in files
+				to = io.Discard
+			}
+			f := logFlags{follow: true, allParts: true, mayFillGap: func() bool { return !isTerminal(to) && !hasEnded.Load() }}
+			out, closeOut := forLog(to)
+			if stream == "stdout" && file != nil {
+				out = file
+				f.onGap = func() { file.HasGap = true }
+				f.onRestart = file.Rewind
+			}
+			if stream == "stderr" && isTerminal(to) && origin.InPlace == "" {
+				out, closeOut = withOwnPaths(out, closeOut, origin)
+			}
+			out = io.MultiWriter(out, &r.logTail)
+			logs.Go(func() error {
+				err := errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut())
+				if _, isLocal := errors.AsType[*fs.PathError](err); isLocal {
+					cancel(err)
+				}
+				return err
+			})
+		}
+	})
+
+	sayDirectory := sync.OnceFunc(func() {
+		if r.account.AsWritten {
+			running, _ := r.c.Job(ctx, job.ID) // the wait reports an error
+			r.sayDirectory(running)
+		}
+	})
+	waiting := &waitProgress{app: r.App, rewrites: canRewrite(r.Err), isPassing: true}
+	begun := time.Now()
+	site := ""
+	doc, err := r.c.Wait(ctx, job.Ref(), userapi.WaitOptions{Every: 2 * time.Second, Update: func(doc *uws.Job) {
+		info := cmp.Or(doc.Info, new(uws.JobInfo))
+		switch {
+		case doc.Phase != uws.Queued && info.Site != "":
+			waiting.end()
+			if info.Site != site {
+				r.notify("Job %s runs at %s, with %s.", job.ID, safeLine(info.Site), r.grantText(job))
+			}
+			site = info.Site
+			sayDirectory()
+			startLogs()
+		case doc.Phase == uws.Queued && time.Since(begun) > time.Second:
+			line := safeLine(fmt.Sprintf("Job %s waits: %s", job.ID, cmp.Or(info.Reason, "it is queued")))
+			waiting.rewrites = waiting.rewrites && site == ""                            // the log has the terminal now
+			if waiting.rewrites || withoutDigits(line) != withoutDigits(waiting.shown) { // a reason can have a progress
+				waiting.put(line, false)
+			}
+		}
+	}})
+	waiting.end()
+	if hasEnded.Store(true); err != nil || !doc.Phase.Final() || doc.Phase == uws.Archived {
+		err = cmp.Or(context.Cause(ctx), err)
+		cancel(nil)
+		_ = logs.Wait() // they have been stopped
+		return err
+	}
+	startLogs()
+	return logs.Wait()
+}
+
+// withOwnPaths makes a traceback name the user's files.
+func withOwnPaths(out io.Writer, closeOut func() error, origin *receive.Origin) (io.Writer, func() error) {
+	w := pathsOfJob(origin).Writer(out)
+	return w, func() error { return errors.Join(w.Close(), closeOut()) }
+}
+
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
+}
