@@ -61,7 +61,7 @@ func (c *crateExport) mostLines() int {
 
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
-	c.sayList("The crate contains these outputs, although the project does not have them any more, or never had them",
+	c.sayList("The crate contains these outputs, although the project has another version of them, or none",
 		report.Missing, c.mostLines())
 	c.sayList("These files remain in the crate, but are gone from the project; check that none of them should be "+
 		"excluded, because --without can miss a file that has moved and changed",

@@ -87,7 +87,7 @@ func (r *scriptServer) Send(ctx context.Context, held userapi.HeldFiles, missing
 }
 
 func (r *scriptServer) Wait(ctx context.Context, sweep string) error {
-	if last, err := r.waitForSweep(ctx, r.c, sweep, 0); last == nil || !last.HasEnded() {
+	if last, err := r.followSweep(ctx, r.c, sweep, 0, &waitProgress{isPassing: true}); last == nil || !last.HasEnded() {
 		return err
 	}
 	return nil

@@ -233,7 +233,7 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 		echo 'cat -n .index >fig' >plot.sh; consort run --fetch .index get.sh`, "Not downloaded", ".cookies")
 	u.ok(in + "consort run --with .index plot.sh; rm draft; echo redacted >notes")
 
-	const missing = "any more, or never had them:\n"
+	const missing = "another version of them, or none:\n"
 	u.ok(in+crateOf+"fig", "never downloaded (add with --with): .cache, .cookies\n", missing+"  draft\n  notes\n")
 	wantNotInCrate(u, "Sadr")
 	u.ok(in+runCrate, "fig: identical", ".cookies: not compared", "leaves out this hidden file", "!different")

@@ -14,7 +14,10 @@ var updatesWeek = flag.Bool("update", false, "write testdata/week.txt anew")
 
 var (
 	idOfJob = regexp.MustCompile(`\bj0[0-9a-z]{7,}`)
-	// A busy machine can make a job wait.
+	amounts = regexp.MustCompile(`about [\d.]+ kB|[\d.]+ core hours`)
+	digests = regexp.MustCompile(`\([0-9a-f]{12}\)`)
+	// A busy machine can make a job wait, and the outputs older.
+	ages        = regexp.MustCompile(`  +(WHEN|now|\d+ min)  +`)
 	waitingLine = regexp.MustCompile(`(?m)^Job JOB waits: .*\n`)
 )
 
@@ -40,7 +43,7 @@ func TestWeek(t *testing.T) {
 
 	if *updatesWeek {
 		err = os.WriteFile(file, []byte(got.String()), 0o644)
-	} else if diff := cmp.Diff(string(want), got.String()); diff != "" {
+	} else if diff := cmp.Diff(ages.ReplaceAllString(string(want), " "), ages.ReplaceAllString(got.String(), " ")); diff != "" {
 		t.Errorf("the output differs from %s (-want +got); if that is intended, add -update:\n%s", file, diff)
 	}
 	if err != nil {
@@ -52,6 +55,7 @@ func TestWeek(t *testing.T) {
 func (u *user) transcriptOf(command string) (text string) {
 	out := u.ok("exec 2>&1; set +e; " + command + `s=$?; [ $s = 0 ] || echo "[status $s]"`)
 	out = strings.ReplaceAll(idOfJob.ReplaceAllString(out, "JOB"), u.home, "~")
+	out = digests.ReplaceAllString(amounts.ReplaceAllString(out, "AMOUNT"), "(DIGEST)")
 	for line := range strings.Lines(waitingLine.ReplaceAllString(out+"\n", "")) {
 		if line != "\n" {
 			text += line

@@ -39,9 +39,11 @@ func (p *Project) findIntermediates() {
 		if t.done == nil || !t.done.IsMake() {
 			continue
 		}
-		for path, in := range t.done.Inputs.Files {
-			if in.Access == script.Read && !in.IsUpdated {
-				p.isIntermediate[p.withoutLinks(path)] = true
+		for _, s := range t.steps { // the last run may have had nothing to do
+			for path, in := range p.record.LoadInputs(s).Files {
+				if in.Access == script.Read && !in.IsUpdated {
+					p.isIntermediate[p.withoutLinks(path)] = true
+				}
 			}
 		}
 	}

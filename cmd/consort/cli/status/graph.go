@@ -111,7 +111,8 @@ func (p *Project) isLeftover(s *history.Step, path string) bool {
 // belongs reports whether a task has something to show in the project.
 func (p *Project) belongs(t *task) bool {
 	isInside := func(path string) bool { return history.IsWithin(path, p.top) }
-	hasResults := len(t.files)+len(t.leftover)+len(t.pending) > 0 || t.done != nil && t.done.AtSite != ""
+	hasFiles := len(t.files) > 0 || slices.ContainsFunc(t.leftover, exists)
+	hasResults := hasFiles || len(t.pending) > 0 || t.done != nil && t.done.AtSite != ""
 	if slices.ContainsFunc(t.files, isInside) {
 		return true
 	}

@@ -22,6 +22,8 @@ func TestHarmlessChanges(t *testing.T) {
 		{build + "edit k; gmake", "k has changed", "make sim"},
 		{build + "rm k; make", "[exe fo mo] up to date", ""},
 		{build + "rm fo", "[exe mo] up to date", ""},
+		{build + "make; rm fo", "[exe mo] up to date", ""},
+		{"fit <k >tmp !fail; rm tmp; fit <k >c; edit k; make <k >c", "[c] up to date", ""},
 		{build + "edit fo; make", "[fo] left over", ""},
 		{"make <c >d >o; edit c; make <c <d >d >o", "[d o] up to date", ""},
 		{"gen <p >k; make <m <k >mo >fo; edit m; make <m >mo; edit p", "[fo mo] out of date: needs k", "gen make"},
