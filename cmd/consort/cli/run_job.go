@@ -139,6 +139,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 		r.settleSubmission(job, origin, len(back.withheld) > 0)
 	}
 	back.finish(ctx)
+	r.forgetOutputWithoutInput(origin)
 	if err != nil {
 		return adviseAttaching(err, attachWords(id, origin))
 	}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"path"
 	"slices"
 
@@ -24,7 +23,16 @@ func (r *scriptRun) openNews() {
 	r.asked.Reporter = r.news
 
 	here := realPath(".")
-	r.news.Remember(r.stateDir(), project.Of(here), fmt.Sprint(here, r.options, r.asked.Words))
+	r.news.Remember(r.stateDir(), project.Of(here), here+"\n"+scriptAmong(r.asked.Words))
+}
+
+// scriptAmong returns the word that stays when a command gets other arguments.
+func scriptAmong(words []string) string {
+	i := slices.IndexFunc(words, func(word string) bool { return project.IsCode(word, false) })
+	if len(words) == 0 {
+		return ""
+	}
+	return words[max(0, i)]
 }
 
 // ifFailed returns a job if its script has failed, and otherwise nil.
@@ -65,8 +73,10 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 		if isGitLeftOut {
 			others = append(others, git)
 		}
-		if others != nil {
-			r.insist("If the job has lacked one of these paths, add it with --with: %s", project.Some(others))
+		const doubt = "If the job has lacked one of these paths, add it with --with"
+		isNew := others != nil && r.news.IsNew(news.Topic{Text: doubt, IsUrgent: true, IsByKind: true, IsAside: true}, others...)
+		if isNew || others != nil && joblog.LacksFile(log) {
+			r.insist("%s: %s", doubt, project.Some(others))
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (r *scriptRun) applyProjectOptions() error {
 		}
 	}
 	if file.Absent != nil && !r.overrides("with") {
-		r.news.Say(news.Topic{Text: "Warning: " + file.Path + " asks to upload paths that do not exist"}, file.Absent...)
+		r.news.Progressf("Warning: %s asks to upload paths that do not exist: %s", file.Path, project.Some(file.Absent))
 	}
 	return nil
 }

@@ -45,10 +45,23 @@ func (r *scriptRun) warnOfUnusedInput() {
 	}
 	r.hasWarnedOfInput = true
 	advice := "Save the input as a file in the project, and write: consort run SCRIPT <FILE"
-	if r.script.IsStdinInProject() {
+	if r.script.IsStdinExcluded() {
+		advice = "Its file is left out by --without, or by " + project.OptionsFile + "."
+	} else if r.script.IsStdinInProject() {
 		advice = "For this kind of job, write: consort run sh -c 'COMMAND <FILE'"
 	}
 	r.insist("Warning: standard input is not passed to the script. %s", advice)
+}
+
+// forgetOutputWithoutInput keeps "consort status" from vouching for the output of a job that has lacked its input.
+func (r *scriptRun) forgetOutputWithoutInput(origin *receive.Origin) {
+	if !r.hasWarnedOfInput || origin.Stdout == "" {
+		return
+	}
+	r.record.Add(origin.Step)
+	if err := r.record.ForgetStdout(origin.Local(origin.Stdout)); err != nil {
+		r.notify("Warning: %v", err)
+	}
 }
 
 // fitStreams gives up the streams if the server, or each site that could run the job, is too old for them.

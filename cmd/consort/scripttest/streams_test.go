@@ -105,3 +105,12 @@ func TestStreamsWithOlderPrograms(t *testing.T) {
 		f.alice.ok(run, "the agent of paris needs an upgrade to pass standard input", "lines: 0")
 	})
 }
+
+func TestStatusVouchesOnlyForWholeCommands(t *testing.T) {
+	u, in := withModel(t)
+	u.ok(in + "consort run model.sh <input.dat >table.dat; consort run plot.sh; echo quince >>input.dat")
+	u.want(1, in+"consort run true >>table.dat; consort status --check", "input.dat has changed")
+
+	u.ok(in+"cp input.dat ~/outside; consort run model.sh <~/outside >lacking.txt; consort status", "is not passed", "!lacking.txt")
+	u.ok(in+"consort run --without '*.dat' model.sh <input.dat", "left out by --without")
+}

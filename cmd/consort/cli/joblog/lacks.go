@@ -44,6 +44,9 @@ var (
 // LacksSoftware reports whether a log complains of a missing package or program.
 func LacksSoftware(log string) bool { return missesSoftware.MatchString(log) }
 
+// LacksFile reports whether a log seems to complain of a file.
+func LacksFile(log string) bool { return missesFile.MatchString(log) }
+
 // LacksGit reports whether a log complains that the job is in no git repository.
 func LacksGit(log string) bool { return missesGit.MatchString(log) }
 

@@ -5,70 +5,106 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"time"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/atomicfile"
 	"consort/shared/filelist"
 	"consort/shared/filestamp"
 )
 
 const (
-	memoryDir = "reported"
-	maxFacts  = 20_000              // for each project
-	life      = 90 * 24 * time.Hour // of a project's memory that has not changed
+	memoryDir  = "reported"
+	maxEntries = 50_000              // then a project's memory begins again
+	life       = 90 * 24 * time.Hour // of a project's memory that has not changed
 )
 
-// memory has the facts that the user has been told about one project. Losing it only repeats some messages, so errors
-// are ignored. Facts and commands are stored as hashes.
+// memory knows what the user has been told about one project. Losing it only repeats some messages, so errors are
+// ignored. Facts and scripts are stored as hashes.
 type memory struct {
-	file    string
-	command string
-	known   map[string]told // when the command began
-	current map[string]bool // what holds for this command, and the user knows
+	file   string
+	script string
+	before stored // when the command began
+
+	holding map[string]bool // the facts of this command
+	heard   map[string]bool // those that it has printed
 }
 
-type told struct {
-	Command string `json:"command"` // that has stated the fact
-	Time    int64  `json:"time"`
+// stored is the file of one project.
+type stored struct {
+	Told    map[string]int     `json:"told"` // the facts, each with the number of earlier ones
+	Scripts map[string]lastRun `json:"scripts"`
+}
+
+// lastRun describes the last command with one script.
+type lastRun struct {
+	Known   int             `json:"known"` // how many facts had been told
+	Holding map[string]bool `json:"holding"`
 }
 
 func shortHash(text string) string { return filelist.Hash([]byte(text))[:16] }
 
-// Remember makes the Reporter leave out what earlier commands in the project at top have said. command is the same for
-// a repeated command.
-func (r *Reporter) Remember(stateDir, top, command string) {
+// Remember makes the Reporter leave out what earlier commands in the project at top have said. script is the same for a
+// command that is repeated with other options or arguments.
+func (r *Reporter) Remember(stateDir, top, script string) {
 	if stateDir == "" {
 		return
 	}
 	m := &r.memory
 	m.file = filepath.Join(stateDir, memoryDir, shortHash(cmp.Or(filestamp.Identity(top), top)))
-	m.command = shortHash(command)
-	m.known = m.read()
+	m.script = shortHash(script)
+	m.before = m.read()
 }
 
-func (m *memory) read() map[string]told {
-	var facts map[string]told
+func (m *memory) read() stored {
+	var s stored
 	text, _ := os.ReadFile(m.file)
-	if json.Unmarshal(text, &facts) != nil || facts == nil {
-		return map[string]told{}
+	if json.Unmarshal(text, &s) != nil || s.Told == nil || s.Scripts == nil || s.entries() > maxEntries {
+		return stored{Told: map[string]int{}, Scripts: map[string]lastRun{}}
 	}
-	return facts
+	return s
 }
 
-// meet reports whether a fact is new.
-func (m *memory) meet(fact string, isHeard bool) (isNew bool) {
-	key := shortHash(fact)
-	_, isKnown := m.known[key]
-	if isKnown || isHeard {
-		m.current[key] = true
+func (s stored) entries() int {
+	n := len(s.Told)
+	for _, last := range s.Scripts {
+		n += 1 + len(last.Holding)
 	}
-	return !isKnown
+	return n
 }
 
-// Save stores what the user knows. A fact that the same command has stated earlier, and that no longer holds, is
-// forgotten. So it is new again if it returns.
+// meet reports whether a fact is new. A known fact is new again if it did not hold for the last run of the script, as
+// when the user forgets the --with of that run.
+func (m *memory) meet(topic Topic, item string, isHeard bool) (isNew bool) {
+	key := shortHash(topic.fact(item))
+	number, isTold := m.before.Told[key]
+	last := m.before.Scripts[m.script]
+	hasReturned := isTold && number < last.Known && !last.Holding[key] && topic.mayReturn()
+	isNew = hasReturned || !isTold && !m.knowsDirectory(topic, item)
+
+	if !isNew || isHeard {
+		m.holding[key] = true
+	}
+	if isNew && isHeard {
+		m.heard[key] = true
+	}
+	return isNew
+}
+
+func (m *memory) knowsDirectory(topic Topic, item string) bool {
+	for dir := range project.WithFolders(path.Dir(item)) {
+		if _, isTold := m.before.Told[shortHash(topic.fact(dir))]; isTold && topic.IsByKind {
+			return true
+		}
+	}
+	return false
+}
+
+// Save stores what the user knows.
 func (r *Reporter) Save() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,25 +113,20 @@ func (r *Reporter) Save() {
 		return
 	}
 
-	stored := m.read() // other commands may have run meanwhile
-	facts := maps.Clone(stored)
-	maps.DeleteFunc(facts, func(key string, t told) bool { return t.Command == m.command && !m.current[key] })
-	for key := range m.current {
-		if _, isStored := facts[key]; !isStored {
-			facts[key] = told{Command: m.command, Time: time.Now().Unix()}
+	s := m.read() // other commands may have run meanwhile
+	for _, key := range slices.Sorted(maps.Keys(m.heard)) {
+		if _, isTold := s.Told[key]; !isTold {
+			s.Told[key] = len(s.Told)
 		}
 	}
-	if !maps.Equal(facts, stored) {
-		m.write(facts)
+	last := lastRun{Known: len(s.Told), Holding: m.holding}
+	if !reflect.DeepEqual(last, s.Scripts[m.script]) {
+		s.Scripts[m.script] = last
+		m.write(s)
 	}
 }
 
-func (m *memory) write(facts map[string]told) {
-	newestFirst := slices.SortedFunc(maps.Keys(facts), func(a, b string) int { return cmp.Compare(facts[b].Time, facts[a].Time) })
-	for _, key := range newestFirst[min(maxFacts, len(facts)):] {
-		delete(facts, key)
-	}
-
+func (m *memory) write(s stored) {
 	dir := filepath.Dir(m.file)
 	others, _ := os.ReadDir(dir)
 	for _, other := range others {
@@ -104,7 +135,7 @@ func (m *memory) write(facts map[string]told) {
 		}
 	}
 
-	text, err := json.Marshal(facts)
+	text, err := json.Marshal(s)
 	if err == nil && os.MkdirAll(dir, 0o700) == nil {
 		_ = atomicfile.Write(m.file, text, 0o600)
 	}

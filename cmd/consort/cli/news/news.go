@@ -17,10 +17,11 @@ import (
 type Topic struct {
 	Text string
 
-	IsUrgent bool // a new fact is printed even with --quiet
-	IsDetail bool // nobody would act on the fact, so only --dry-run prints it
-	IsAside  bool // the fact is not repeated after a failure
-	IsByKind bool // a path is not new if the topic has had one with the same directory and extension
+	IsUrgent   bool // a new fact is printed even with --quiet
+	IsDetail   bool // nobody would act on the fact, so only --dry-run prints it
+	IsAside    bool // the fact is not repeated after a failure
+	IsOfUpload bool // the fact says that the job does not get a path
+	IsByKind   bool // a path is not new if the topic has had one with the same directory and extension, or its directory
 }
 
 // Urgent returns an urgent Topic.
@@ -31,6 +32,9 @@ func Detail(text string) Topic { return Topic{Text: text, IsDetail: true} }
 
 // Aside returns a Topic that cannot explain a failure.
 func Aside(text string) Topic { return Topic{Text: text, IsAside: true} }
+
+// mayReturn reports whether the user should hear again of a fact that holds again.
+func (t Topic) mayReturn() bool { return !t.IsAside || t.IsOfUpload }
 
 func (t Topic) line(items []string) string {
 	if len(items) == 0 {
@@ -68,7 +72,7 @@ type Reporter struct {
 
 // New returns a Reporter that passes its lines to a function.
 func New(print func(line string)) *Reporter {
-	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{current: map[string]bool{}}}
+	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{holding: map[string]bool{}, heard: map[string]bool{}}}
 }
 
 // Progressf says what the command is doing now. --quiet hides it.
@@ -125,17 +129,17 @@ func (r *Reporter) Say(topic Topic, items ...string) {
 func (r *Reporter) IsNew(topic Topic, items ...string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, isNew := r.sift(topic, items, !r.IsQuiet)
+	_, isNew := r.sift(topic, items, topic.IsUrgent || !r.IsQuiet)
 	return isNew
 }
 
 // sift returns the new items. If the user hears of them, later commands know them.
 func (r *Reporter) sift(topic Topic, items []string, isHeard bool) (fresh []string, isNew bool) {
 	if len(items) == 0 {
-		return nil, r.memory.meet(topic.fact(""), isHeard)
+		return nil, r.memory.meet(topic, "", isHeard)
 	}
 	for _, item := range items {
-		if r.memory.meet(topic.fact(item), isHeard) {
+		if r.memory.meet(topic, item, isHeard) {
 			fresh = append(fresh, item)
 		}
 	}

@@ -40,11 +40,12 @@ func TestOnlyNewsIsPrinted(t *testing.T) {
 	check("another command", "plot", "", usual)
 	check("dry run", "fit", "ignored: raw, 1.log|aside|detail|urgent", func(r *Reporter) { r.IsDryRun = true; usual(r) })
 	check("failure", "fit", "ignored: raw, 1.log|urgent", func(r *Reporter) { usual(r); r.AfterFailure() })
-	check("new items", "plot", "ignored: cal", func(r *Reporter) { r.Say(ignored, "raw", "2.log", "cal") })
+	check("new items", "plot", "ignored: cal", func(r *Reporter) { r.Say(ignored, "raw", "raw/x", "1.log", "2.log", "cal") })
 	check("always", "fit", "stale|working", func(r *Reporter) { usual(r); r.Insistf("stale"); r.Progressf("working") })
 
 	check("facts vanish", "fit", "", func(*Reporter) {})
-	check("facts return", "fit", "ignored: raw, 1.log|aside|urgent", usual)
+	check("another script", "plot", "urgent", usual)
+	check("facts return", "fit", "ignored: raw, 1.log|urgent", usual)
 
 	if filestamp.Identity(top) != "" {
 		if err := os.Rename(top, top+"2"); err != nil {

@@ -11,8 +11,6 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/hashindex"
-	"consort/cmd/consort/cli/news"
-	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
@@ -63,11 +61,6 @@ func (s *Script) findProgram(context.Context) error {
 		}
 		if s.argv = []string{escape(append(found, typed)[0])}; typed == "python" {
 			s.argv[0] = project.Interpreters[".py"]
-		}
-		launcher, _ := lists.ParseLauncher(s.Words) // findDependencies reports a failure
-		isExpected := found != nil || launcher.Tool != "" || s.IsJobScript
-		if s.job.name == "" && !isExpected {
-			s.Say(news.Detail(typed + " is not a local file; the job will look for this program in the PATH at the site."))
 		}
 		if s.job.name == "" {
 			return nil

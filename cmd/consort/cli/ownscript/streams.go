@@ -53,6 +53,11 @@ func (s *Script) Stdin() string {
 // IsStdinInProject reports whether standard input is a file of the project, even if the job does not get it.
 func (s *Script) IsStdinInProject() bool { return s.projectPath(s.StdinFile) != "" }
 
+// IsStdinExcluded reports whether --without keeps the file of standard input from the job.
+func (s *Script) IsStdinExcluded() bool {
+	return s.IsStdinInProject() && s.isExcluded(s.projectPath(s.StdinFile))
+}
+
 // LeaveOutStreams is for a server or a site that cannot connect them. It returns them as they are typed, or "".
 func (s *Script) LeaveOutStreams() string {
 	typed := s.redirections()

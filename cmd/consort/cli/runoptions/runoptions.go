@@ -44,7 +44,7 @@ type table struct {
 	Site     any              `toml:"site"`
 }
 
-var beginsTable = lazyregexp.New(`(?m)^\W*\[\s*run\s*\]`)
+var beginsTable = lazyregexp.New(`(?im)^[^\w#]*\[\s*run\s*(\]|$)`)
 
 // Read returns the options of the project around dir. without has the patterns of --without.
 func Read(dir project.Dir, without []string) (File, error) {
@@ -92,6 +92,8 @@ func readTable(dir project.Dir, name string) (*table, error) {
 	switch {
 	case err != nil && beginsTable.MatchString(withoutZeros(text)):
 		return nil, err
+	case err == nil && !parsed.Positions.Has("run") && beginsTable.Match(text):
+		return nil, fmt.Errorf("%s: write the name of the table in lower case: [run]", name)
 	case err != nil, !hasRunTable(parsed):
 		return nil, nil
 	case project.IsLink(dir.Local(name)):

@@ -84,7 +84,7 @@ const (
 
 // omitted returns the topic of paths that few jobs miss. After a failure, Addable names them.
 func omitted(text string) news.Topic {
-	return news.Topic{Text: because + text, IsAside: true, IsByKind: true}
+	return news.Topic{Text: because + text, IsAside: true, IsOfUpload: true, IsByKind: true}
 }
 
 var topics = map[Reason]news.Topic{
@@ -92,7 +92,7 @@ var topics = map[Reason]news.Topic{
 	Untracked:  omitted("it is above the working directory and not in git" + addIt),
 	Hidden:     omitted("it is hidden" + addIt),
 	Notebook:   omitted("a notebook changes whenever it is saved" + addIt),
-	OtherRows:  omitted("these are the results of another sweep; if the job needs them, add them with --with"),
+	OtherRows:  news.Detail(because + "these are the results of another sweep; if the job needs them, add them with --with"),
 	ResultsDir: news.Detail(because + "the results are saved there" + addIt),
 	Log:        news.Detail(because + "a growing log file would count as a change to the sweep" + addIt),
 	Home:       news.Detail(because + "a job's home directory can contain credentials" + addIt),
@@ -138,7 +138,7 @@ func (l *List) Notes(isUsedHere func(p string) bool) news.Notes {
 // Addable returns the paths that are left out by default, and that a failed job may have needed.
 func (l *List) Addable(isUsedHere func(p string) bool) (paths []string) {
 	for topic, named := range l.Notes(isUsedHere) {
-		if topic.IsByKind {
+		if topic.IsOfUpload {
 			paths = append(paths, named...)
 		}
 	}

@@ -27,10 +27,10 @@ func HasInput(stream any) bool {
 	return isAtStart(f, info) && info.Size() > 0
 }
 
-// Continued returns the absolute path of a regular file that already has content, or "".
+// Continued returns the absolute path of a regular file that already has content and was not opened with ">>", or "".
 func Continued(stream any) string {
 	f, info := open(stream)
-	if info == nil || !info.Mode().IsRegular() || info.Size() == 0 {
+	if info == nil || !info.Mode().IsRegular() || info.Size() == 0 || isAppending(f) {
 		return ""
 	}
 	return pathOf(f, info)
