@@ -46,7 +46,7 @@ func makePaper(u *user) {
 		cd ..; ` + commitAll + `cd scripts; export ADS_TOKEN=` + plantedVariable + `
 		consort run --secret ADS_TOKEN clean.sh; consort run one.sh; consort run two.sh`)
 	u.ok(in+crateOf+"figures/*.txt", "3 steps with 3 jobs", "7 files of the project that no job has read",
-		"run once: consort reproduce", "needs the secret ADS_TOKEN", "!Set that environment variable", "!seems to contain")
+		"publish it: consort reproduce", "needs the secret ADS_TOKEN", "!Set that environment variable", "!seems to contain")
 }
 
 // crateBytes returns the user's crate as it is, followed by all its files.

@@ -62,7 +62,7 @@ func TestTemporaryHome(t *testing.T) {
 	job := f.alice.ok(`consort run -q --detach sh -c 'mkdir ~/fits; echo key$((6*7)) | tee ~/.netrc >~/fits/n$((6*7)); echo >a'`)
 	f.alice.ok("consort run --attach "+job, "~/fits/n42, ~/.netrc", "consort job home "+job)
 	f.alice.ok("consort job home "+job+"; cat home-*/{.netrc,fits/n42}; consort prov verify "+job, "key42\nkey42", "!%!")
-	f.alice.ok("consort run find .", "can contain credentials", "!n42")
+	f.alice.ok(tried("consort run find ."), "can contain credentials", "!n42")
 
 	var view userapi.Job
 	f.JSON(coordtest.Alice, "/jobs/"+job, &view)

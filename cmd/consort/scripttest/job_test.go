@@ -24,10 +24,10 @@ func TestFilesGoAndComeBack(t *testing.T) {
 		list.sh ../data/x "$PWD/a b.txt" ~/study/data/named /no/such --help '' '{x}'`
 	u.ok(list+"; rm ../data/named",
 		"<./a b.txt>", "<./extra.dat>", "<../data/x>", "<./raw>", "!<./raw/", "!<./.", "!<./big.log>", "!/token>", "!/ed25519.pem>",
-		"[../data/x][a b.txt][../data/named][/no/such][--help][][{x}]", "in order", "Uploading 4 of 4 files", "Paths rewritten",
+		"[../data/x][a b.txt][../data/named][/no/such][--help][][{x}]", "in order", "Uploading 4 of 4 files",
 		"runs at local, with 1 core, 2 GiB of memory and a time limit of 1 h", "Downloaded: ../data/named, empty\n",
 		"outside the project: ../data/other")
-	u.ok("echo '# edited' >>list.sh; "+list+"; cat empty", "Uploading 1 of 5 files", "more\nmore", "!in order")
+	u.ok("echo '# edited' >>list.sh; "+tried(list)+"; cat empty", "would upload 1 of 5 files", "Paths rewritten", "more\nmore", "!in order")
 	u.want(125, "truncate -s 101M cube; consort run list.sh", "cube", "--yes", "Nothing was uploaded")
 
 	u.ok(`rm -r ./*; echo old | tee notes kept gone >helper.py; cat >job.sh <<-'END'
@@ -42,7 +42,9 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Downloaded: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
 	u.ok(`touch -d 2001-01-01 out/found; consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`,
-		"reused from the identical job", "but the job neither received nor wrote them: out/found")
+		"reused from the identical job", "!out/found")
+	u.ok("consort run -d out touch a", "but the job neither received nor wrote them: out/kept")
+	u.ok("consort run -d out touch a", "!out/kept")
 }
 
 func TestRecordOfScript(t *testing.T) {
@@ -76,7 +78,7 @@ func TestManyFilesAndALostOne(t *testing.T) {
 	u := atDev(t)
 	u.ok(`mkdir data; for n in $(seq 400); do echo $n >data/$n; done; echo 'cat data/* | wc -l' >count.sh; consort run count.sh`, "\n400")
 	u.want(125, `find ~/.local/state/consort/dev -name "*$(sha256sum data/7 | cut -c 9-64)" -delete
-		echo >>count.sh; consort run count.sh`, "Uploading 1 of 401", "--resend")
+		echo >>count.sh; `+tried("consort run count.sh"), "would upload 1 of 401", "--resend")
 	u.ok("consort run --resend count.sh", "\n400")
 }
 
@@ -127,5 +129,5 @@ func TestSameFolderAsHere(t *testing.T) {
 			u.ok("diff -r . ../here")
 		}
 	}
-	u.ok("cd fit; echo >>fit.py; consort run fit.py config.yaml", "60 steps", "Uploading 1 of", "!Choosing")
+	u.ok("cd fit; echo >>fit.py; "+tried("consort run fit.py config.yaml"), "60 steps", "would upload 1 of", "!Choosing")
 }

@@ -17,7 +17,7 @@ func TestSweepOfScript(t *testing.T) {
 		echo "{\"chi2\": $a, \"bad\": $(cat bad)}" >values.json
 	END`)
 	u.want(9, scan+"fit.sh --a={a}", "3 rows", "scan/7.5/trace", "scan/8/values.json")
-	u.want(9, "touch bad; "+scan+"fit.sh --a={a}", "new jobs for 1 row", "Nothing to upload")
+	u.want(9, "touch bad; "+tried(scan+"fit.sh --a={a}"), "new jobs for 1 row", "Nothing to upload")
 	u.want(125, "echo 0 >bad; "+scan+"fit.sh --a={a}", "has changed: bad\n", "3 rows again", "would run 1 again")
 	u.ok(scan+"--only-failed fit.sh --a={a}; test ! -e scan/7.5/trace", "new jobs for 1 row")
 	u.ok("rm -r scan/8; echo >plot.png; "+scan+"fit.sh --a={a}", "nothing is missing", "only-failed: plot.png", "Downloaded: scan/8/values.json\n")
@@ -39,7 +39,7 @@ func TestRowsOfScript(t *testing.T) {
 		echo 'echo "<$1>" $(find ../nights -type f | sort) >out' >do.sh`)
 	const nights = "consort run --name n -d ../n --each f=@'../nights/*' do.sh {f}; cat ../n/*/out"
 	u.ok(nights, "<../nights/n1> ../nights/n1\n", "<../nights/n3> ../nights/n3/lock ../nights/n3/table\n")
-	u.ok("echo new >../nights/n4; "+nights, "new jobs for 1 row", "Uploading 1 of")
+	u.ok("echo new >../nights/n4; "+tried(nights), "new jobs for 1 row", "would upload 1 of")
 
 	u.ok(`printf '%s\n' 'row,name,mag,resource_memory' 'a,$(id); x,1,1GiB' 'b,-v,2,' 'c,007,3,' >rows.csv`)
 	const table = "consort run --name t --rows rows.csv do.sh {name}; cat t/*/out; consort sweep table t"
@@ -67,9 +67,9 @@ func TestManuscriptAndSweep(t *testing.T) {
 	}
 	const edit = "echo more >>~/thesis/paper/ms.tex; "
 	u.ok(grid("1,2"))
-	u.ok(edit+grid("1,2,3"), "new jobs for 1 row", "No row has read these changed files", ": paper/ms.tex\n")
+	u.ok(edit+tried(grid("1,2,3")), "new jobs for 1 row", "No row has read these changed files", ": paper/ms.tex\n")
 	u.ok(edit+"echo b >~/thesis/notes; "+grid("5")+"; cat grid/5/out", "1\nb\n")
-	u.ok(edit+grid("1,2"), "nothing is missing", "Nothing to upload", "!paper/ms.tex")
+	u.ok(edit+tried(grid("1,2")), "nothing is missing", "Nothing to upload", "!paper/ms.tex")
 	u.ok("touch ~/thesis/paper/ms.pdf; "+grid("1,4"), "new jobs for 1 row", "add --again: paper/ms.pdf\n")
 
 	// Only a row of an older version, which this command lacks, has read the notes.
@@ -81,7 +81,7 @@ func TestManuscriptAndSweep(t *testing.T) {
 	u.ok(`cd ~/thesis/work; echo ../obs/flux >config; echo 'cat $(cat config) >out' >fit.sh`)
 	const fit = "cd ~/thesis/work; consort run --name fit --each s=1,%d fit.sh {s}"
 	u.ok(fmt.Sprintf(fit, 2))
-	u.ok(edit+fmt.Sprintf(fit, 3), "new jobs for 1 row", ": ../paper/ms.tex\n")
+	u.ok(edit+tried(fmt.Sprintf(fit, 3)), "new jobs for 1 row", ": ../paper/ms.tex\n")
 	u.want(125, "echo 3 >~/thesis/obs/flux; "+fmt.Sprintf(fit, 4), "has changed: ../obs/flux\n")
 }
 
@@ -92,7 +92,7 @@ func TestManuscriptHidesNoOtherChange(t *testing.T) {
 	const edit = "echo more >>ms.tex; "
 	const files = "consort run --name files -d ~/files --each f=@'in/*' do.sh {f}"
 	u.ok(files)
-	u.ok(edit+files, "nothing is missing", "Nothing to upload")
+	u.ok(edit+tried(files), "nothing is missing", "Nothing to upload")
 	u.ok(edit+"echo 3 >in/c; "+files, "new jobs for 1 row")
 	u.want(125, edit+"echo 2 >in/a; "+files, "has changed: ms.tex\n")
 

@@ -136,3 +136,8 @@ func (f *federation) addSite(name, dir string) {
 func (f *federation) allow(flags string) {
 	f.operator.ok("consort-agent --config ~/site/agent.toml allow --yes "+flags, "Added")
 }
+
+// tried returns a command with "consort run", after the same one with --dry-run, which says what is uploaded.
+func tried(command string) string {
+	return strings.Replace(command, "consort run", "consort run --dry-run", 1) + "; " + command
+}
