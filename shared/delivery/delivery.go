@@ -59,6 +59,9 @@ type Delivery struct {
 	Policy Policy
 	// Started is when the job got its files. Files that are newer keep their names. Zero: no file counts as newer.
 	Started time.Time
+	// Edited is when a file that the job got was modified since, or zero. The outputs get earlier times, so that make
+	// sees that they lack the edit.
+	Edited time.Time
 	// Row is set if Dir belongs to one row of a sweep. It overrides Policy.
 	Row *Row
 	// IsPlain is for results that a stranger may have named. They get no times, never become executable, and

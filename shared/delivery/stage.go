@@ -91,7 +91,7 @@ func (r *run) stage(plan []Action) error {
 		return err
 	}
 
-	r.times = timesOf(r.Files, r.Started, time.Now())
+	r.times = timesOf(r.Files, r.Started, r.latestTime())
 	for _, a := range plan {
 		for _, p := range a.toCopy() {
 			if err := context.Cause(r.ctx); err != nil {
@@ -222,6 +222,15 @@ func makeProgramExecutable(staged string) {
 	if info, err := f.Stat(); err == nil && definition.IsProgram(start) {
 		_ = f.Chmod(info.Mode() | info.Mode()&0o444>>2)
 	}
+}
+
+// latestTime returns the latest modification time that an output may get.
+func (d *Delivery) latestTime() time.Time {
+	now := time.Now()
+	if d.Edited.IsZero() || d.Edited.After(now) {
+		return now
+	}
+	return d.Edited.Add(-time.Microsecond)
 }
 
 // timesOf returns the modification times that files get here. These are the times of the site, unless its clock would

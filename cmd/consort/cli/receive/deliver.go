@@ -3,8 +3,10 @@ package receive
 import (
 	"context"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"consort/shared/delivery"
 	"consort/shared/script"
@@ -36,6 +38,9 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 	if err := o.checkPlace(d.Dir); err != nil {
 		return Report{}, err
 	}
+	if sweep == "" {
+		d.Edited = o.firstEdit(out)
+	}
 	if printed := o.cutStdout(d, &out); printed != nil {
 		if err := o.takeStdout(ctx, d, printed); err != nil {
 			return Report{}, err
@@ -55,6 +60,30 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 	hasCompleted := out.Job.Phase == string(uws.Completed)
 	d.Received = o.given(d, func(string) bool { return hasCompleted && !o.HasOtherFiles })
 	return o.run(ctx, d, held, hasCompleted)
+}
+
+// firstEdit returns the earliest time of the sent files that were modified since the submission, or zero. The job's own
+// outputs do not count, because an interrupted command may have delivered them.
+func (o *Origin) firstEdit(out Outputs) (first time.Time) {
+	isOutput := map[string]bool{}
+	for _, f := range out.Files {
+		isOutput[f.Path] = true
+	}
+
+	received := o.Record.LoadInputs(o.Step).Files
+	for p, sum := range o.Sent {
+		local := o.Local(p)
+		info, err := os.Stat(local)
+		if err != nil || sum == "" || isOutput[o.Stored(p)] {
+			continue
+		}
+		modified := info.ModTime()
+		isEdited := modified.After(o.Started) && modified.UnixNano() != received[local].Modified
+		if isEdited && (first.IsZero() || modified.Before(first)) {
+			first = modified
+		}
+	}
+	return first
 }
 
 // admit returns the files of a job that may be delivered, with their paths below d.Dir, and those that may not. It adds
