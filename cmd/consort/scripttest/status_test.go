@@ -32,9 +32,10 @@ func TestStatus(t *testing.T) {
 		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
 		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources, "updates": statusWithUpdates,
 		"branches": statusOnBranches, "make": statusWithMake, "harmless": statusAfterHarmlessChanges,
+		"clean": statusAfterCleaning,
 	} {
 		t.Run(name, func(t *testing.T) {
-			testenv.SoakExcept(t, name, "sweep", "references", "make", "harmless")
+			testenv.SoakExcept(t, name, "sweep", "references", "make", "harmless", "clean")
 			test(inProject(t, *u))
 		})
 	}
@@ -67,8 +68,24 @@ func statusWithMake(u *user) {
 		printf 'fig.txt: plot.sh fit.txt\n\tsh plot.sh\nfit.txt: fit.sh d.txt\n\tsh fit.sh\n' >Makefile; consort run -q make`)
 	u.update(`echo 'rev fit.txt >fig.txt' >plot.sh`, "plot.sh has changed", "!Warning", "!left over")
 	u.update(`echo 2 >d.txt`, "d.txt has changed", "!Warning")
-	u.update(`echo '# old' >>fit.sh; touch -t 200001010000 fit.sh`, "fit.sh has changed")
+	u.update(`echo '# old' >>fit.sh; touch -t 200001010000 fit.sh`, "fit.sh has changed", "built nothing from your edit of fit.sh")
 	u.ok("cat fig.txt", "2x")
+	u.ok("consort status --accept fit.sh", "!Warning")
+
+	u.ok(`echo 3 >d.txt; job=$(consort run --detach make); echo 4 >d.txt; consort run --attach $job; cat fig.txt`, "3x")
+	u.update(`test fit.txt -ot d.txt`, "d.txt has changed", "!Warning")
+	u.ok("cat fig.txt", "4x")
+}
+
+func statusAfterCleaning(u *user) {
+	testenv.Need(u.T, "make")
+	u.ok(`printf '#!/bin/sh\ncat a.dat\n' >m.c; echo 1 >a.dat
+		printf 'model: m.o\n\tcp m.o model; chmod +x model\nm.o: m.c\n\tcp m.c m.o\nclean:\n\trm -f m.o model\n' >Makefile
+		consort run -q make model; consort run -q ./model >out.txt; rm m.o; consort status --check`)
+	u.ok(`consort run -q make clean; consort status --check`, "out.txt", "!Warning")
+	u.update(`echo 'echo 2' >>m.c`, "m.c has changed", "!Warning")
+	u.ok(`consort run -q --reuse ./model >b.dat; consort status --check; paste -s -d, out.txt`, "1,2", "!Hint")
+	u.ok(`consort run -q --name kk --each k=1,x test {k} = 1 || consort status`, "failed: sweep kk")
 }
 
 func statusAfterHarmlessChanges(u *user) {

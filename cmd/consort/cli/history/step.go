@@ -51,6 +51,8 @@ type Step struct {
 	// Stdin and Stdout are the files of "<input.dat >table.dat", relative to Dir.
 	Stdin  string `json:"stdin,omitempty"`
 	Stdout string `json:"stdout,omitempty"`
+	// PrintedTo is the file that has got the command's standard output, also if it is no output. It is relative to Dir.
+	PrintedTo string `json:"printedTo,omitempty"`
 	// References has each JOB or sweep:NAME whose results the command names, with the Key of its step or "".
 	References map[string]string `json:"references,omitempty"`
 	AtSite     string            `json:"atSite,omitempty"`   // where the outputs stay

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -93,4 +94,30 @@ func TestOrphanedRows(t *testing.T) {
 	w.want("[s] up to date", "")
 	w.do("edit code")
 	w.want("did not include these outdated rows: scan/1", "")
+}
+
+func TestFailedSweepWithoutFiles(t *testing.T) {
+	w := newWorld(t)
+	w.do("row !fail; other >out")
+	sweep := w.step(0)
+	sweep.Sweep = "scan"
+	w.want("[out] up to date", "")
+	sweep.Rows = map[string]bool{"j2": true}
+	w.want("[] failed: sweep scan", "consort run --replace row")
+}
+
+func TestNoNeedlessAdvice(t *testing.T) {
+	w := newWorld(t)
+	w.do("fit <a.dat >out; show; edit b.dat")
+	w.step(1).PrintedTo = "b.dat"
+	if r, lines := w.report(); len(r.Hints) > 0 {
+		t.Errorf("have\n%s\nwant no hint about the file to which a command has printed", lines)
+	}
+
+	if err := os.Truncate(w.dir+"/out", 0); err != nil {
+		t.Fatal(err)
+	}
+	if r, lines := w.report(); len(r.Warnings) > 0 || len(r.Commands) != 1 {
+		t.Errorf("have\n%s\nwant a command for the empty file, and no warning", lines)
+	}
 }

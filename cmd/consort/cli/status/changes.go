@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
@@ -36,6 +37,9 @@ func (p *Project) findIntermediates() {
 				p.isIntermediate[p.withoutLinks(in.path)] = true
 			}
 		}
+		for _, path := range t.buildFiles() {
+			p.isIntermediate[path] = true
+		}
 		if t.done == nil || !t.done.IsMake() {
 			continue
 		}
@@ -47,6 +51,37 @@ func (p *Project) findIntermediates() {
 			}
 		}
 	}
+}
+
+var (
+	objectTypes = []string{".o", ".obj"}
+	buildTypes  = []string{".o", ".obj", ".lo", ".mod", ".smod", ".d", ".gch", ".pch", ".a", ".la"}
+)
+
+// buildFiles returns what a compiler has written on the way to a program or a library. No site observes the reads of a
+// job's own files, so their types must tell.
+func (t *task) buildFiles() (paths []string) {
+	var hasObject, hasProgram, hasLibrary bool
+	for _, s := range t.steps {
+		for path := range s.Outputs {
+			ext := filepath.Ext(path)
+			hasObject = hasObject || slices.Contains(objectTypes, ext)
+			hasLibrary = hasLibrary || ext == ".a"
+			if slices.Contains(buildTypes, ext) {
+				paths = append(paths, path)
+			} else {
+				hasProgram = true
+			}
+		}
+	}
+
+	switch {
+	case hasObject && hasProgram:
+		return paths
+	case hasObject && hasLibrary:
+		return slices.DeleteFunc(paths, func(path string) bool { return filepath.Ext(path) == ".a" })
+	}
+	return nil
 }
 
 // shownFiles returns the outputs of a task, without the deleted intermediate files that nobody needs.

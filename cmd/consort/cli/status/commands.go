@@ -141,8 +141,8 @@ func (w commandWriter) linesOf(t *task) []string {
 		return []string{"consort " + w.join(s, slices.Concat(s.Words, []string{"-d", w.shown(s.Dir)}))}
 	}
 
-	if t.edited != nil {
-		w.notef("The commands overwrite your edits of these files, so copy them first: %s", w.some(t.edited))
+	if edited := slices.DeleteFunc(slices.Clone(t.edited), isEmpty); len(edited) > 0 {
+		w.notef("The commands overwrite your edits of these files, so copy them first: %s", w.some(edited))
 	}
 
 	variable := w.variables[t]

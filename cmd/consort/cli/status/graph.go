@@ -2,6 +2,7 @@ package status
 
 import (
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
@@ -14,7 +15,7 @@ type task struct {
 	rank    int             // by the time of the first run
 	steps   []*history.Step // the oldest first
 	done    *history.Step   // whose files are here; may be nil
-	pending []*history.Step // not delivered
+	pending []*history.Step // not delivered, or failed without files; see addFailure
 
 	files    []string
 	leftover []string // earlier runs have written these files, and done has not
@@ -56,7 +57,14 @@ func (t *task) last() *history.Step { return t.steps[len(t.steps)-1] }
 
 // collectTasks groups all steps, and returns the tasks by rank.
 func (p *Project) collectTasks() (tasks []*task) {
+	var latest *history.Step
 	for _, s := range p.record.Steps() {
+		if s.Kind == history.Run && history.IsWithin(s.Dir, p.top) {
+			latest = s
+		}
+		if s.PrintedTo != "" {
+			p.isPrinted[filepath.Join(s.Dir, s.PrintedTo)] = true
+		}
 		if s.IsForgotten {
 			continue
 		}
@@ -81,8 +89,19 @@ func (p *Project) collectTasks() (tasks []*task) {
 	for i, t := range tasks {
 		t.rank = i
 		p.collectFiles(t)
+		t.addFailure(latest)
 	}
 	return tasks
+}
+
+// addFailure shows a failed command that has no files. Most of these are mistakes, which the project's next run makes
+// obsolete. A sweep with completed rows is none.
+func (t *task) addFailure(latest *history.Step) {
+	s := t.last()
+	hasNoLine := s.IsDelivered && s != t.done && len(t.files) == 0
+	if hasNoLine && (s == latest || len(s.Rows) > 0) {
+		t.pending = append(t.pending, s)
+	}
 }
 
 func (p *Project) collectFiles(t *task) {

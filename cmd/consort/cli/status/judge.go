@@ -57,6 +57,11 @@ func exists(path string) bool {
 	return err == nil
 }
 
+func isEmpty(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Size() == 0
+}
+
 // judge looks at a task by itself.
 func (p *Project) judge(ctx context.Context, t *task) {
 	t.state = UpToDate
@@ -73,8 +78,9 @@ func (p *Project) judge(ctx context.Context, t *task) {
 	p.judgePending(ctx, t)
 
 	last := t.last()
+	buildsScript := func(n need) bool { return n.path == last.Main && !n.isOrder }
 	switch {
-	case t.lacksScript():
+	case t.lacksScript() && !slices.ContainsFunc(t.needs, buildsScript):
 		t.obstacle = p.shown(last.Main) + " is missing"
 	case slices.Contains(last.Options, history.Option{Name: "rows", Value: "-"}):
 		t.obstacle = "its rows came from standard input"
@@ -244,7 +250,7 @@ func (p *Project) judgeDownload(t *task) {
 func (p *Project) judgePending(ctx context.Context, t *task) {
 	isOvertaken := func(s *history.Step) bool { return t.done != nil && s.Started.Before(t.done.Started) }
 	t.pending = slices.DeleteFunc(t.pending, func(s *history.Step) bool {
-		state := p.facts.Progress[s.ID]
+		state := p.facts.progressOf(s)
 		return state == gone || state != Running && (isOvertaken(s) || p.isDownloaded(s))
 	})
 	if len(t.pending) == 0 || isOvertaken(t.pending[len(t.pending)-1]) {
@@ -252,7 +258,7 @@ func (p *Project) judgePending(ctx context.Context, t *task) {
 	}
 
 	s := t.pending[len(t.pending)-1]
-	if p.facts.Progress[s.ID] == Failed || p.hasOldInputs(ctx, t, s) {
+	if p.facts.progressOf(s) == Failed || p.hasOldInputs(ctx, t, s) {
 		t.mustRun = true
 		return
 	}

@@ -1,10 +1,12 @@
 package status
 
 import (
+	"context"
 	"maps"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
+	"consort/shared/script"
 )
 
 // make decides by itself which of its files are out of date. So a successful run stands for the earlier runs of the same
@@ -68,4 +70,56 @@ func (p *Project) origin(reader *history.Step, path string, in history.Input) *h
 		return t.done
 	}
 	return s
+}
+
+// warnOfUnbuiltEdits names the sources that make has accepted although no run has read them since their edit.
+func (p *Project) warnOfUnbuiltEdits(ctx context.Context, t *task) {
+	if t.done == nil || !t.done.IsMake() {
+		return
+	}
+	kept := slices.DeleteFunc(slices.Clone(t.steps), func(s *history.Step) bool { return !p.isKeptAsBuilt(s) })
+
+	var unbuilt []string
+	for _, in := range t.inputs {
+		lacksEdit := func(s *history.Step) bool {
+			old := p.record.LoadInputs(s).Files[in.path]
+			return old.Access == script.Read && p.compare(ctx, in.path, old) == history.Edited && !p.isBuiltAfter(ctx, s, in.path)
+		}
+		if p.compare(ctx, in.path, in.Input) == history.Same && slices.ContainsFunc(kept, lacksEdit) {
+			unbuilt = append(unbuilt, in.path)
+		}
+	}
+	if unbuilt != nil {
+		p.notef("%s has built nothing from your edit of %s, although an earlier run read the old content. Check the "+
+			"prerequisites in the Makefile, touch the edited file, and run the command again. If the edit is harmless, run "+
+			`"consort status --accept %s".`, title(t.done), p.some(unbuilt), p.shown(unbuilt[0]))
+	}
+}
+
+// isKeptAsBuilt reports whether make has kept files of a run, and none of them was built again without Consort.
+func (p *Project) isKeptAsBuilt(s *history.Step) bool {
+	present := slices.DeleteFunc(p.record.Current(s), func(path string) bool { return !exists(path) })
+	return len(present) > 0 && !slices.ContainsFunc(present, func(path string) bool { return !p.isKeptByMake(s, path) })
+}
+
+// isBuiltAfter reports whether a later run of make, or of a command with the same outputs, may have read a file as it is.
+func (p *Project) isBuiltAfter(ctx context.Context, earlier *history.Step, path string) bool {
+	for s := range p.byStep {
+		if !s.IsDelivered || !s.Started.After(earlier.Started) || !s.IsMake() && !sharesOutput(s, earlier) {
+			continue
+		}
+		if f, isRead := p.record.LoadInputs(s).Files[path]; isRead && p.compare(ctx, path, f) == history.Same {
+			return true
+		}
+	}
+	return false
+}
+
+func sharesOutput(a, b *history.Step) bool {
+	for path := range a.Outputs {
+		if b.Outputs[path].SHA256 != "" {
+			return true
+		}
+	}
+	return false
 }

@@ -240,6 +240,9 @@ func (p *Project) hints(shell Shell) []string {
 			continue
 		}
 		for _, path := range t.guessed {
+			if p.isPrinted[p.withoutLinks(path)] && p.makerOf(path) == nil {
+				continue
+			}
 			dir := filepath.Dir(path)
 			files[dir] = append(files[dir], path)
 			readers[dir] = append(readers[dir], title(t.done))

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -43,6 +44,14 @@ func (f Facts) isRetracted(path, job, result string, c history.Content) bool {
 	return f.Retracted[prov.ResultID(job, result).String()] || f.Retracted[prov.ResultID(job, collection).String()]
 }
 
+// progressOf returns the state of a pending run, also without the server.
+func (f Facts) progressOf(s *history.Step) State {
+	if s.IsDelivered && f.Progress[s.ID] != gone && f.Progress[s.ID] != Running {
+		return Failed
+	}
+	return cmp.Or(f.Progress[s.ID], NotDownloaded)
+}
+
 // Ask collects the facts. After an error, it returns those that it has.
 func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
 	facts := Facts{map[string]State{}, map[string]string{}, map[string]bool{}}
@@ -65,7 +74,7 @@ func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
 			switch {
 			case s.Federation != server.ClusterID:
 				hasOthersPending = hasOthersPending || !s.IsDelivered
-			case !s.IsDelivered:
+			case s != t.done:
 				facts.Progress[s.ID], err = p.askProgress(ctx, c, s)
 			case s.Sweep == "" && (s.Kind == history.Download || len(s.References) > 0):
 				facts.Problems[s.ID], err = askProblem(ctx, c, s.ID)

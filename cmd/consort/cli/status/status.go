@@ -80,20 +80,22 @@ type Project struct {
 	appeared map[string][]string            // see newOwnFiles
 	changed  map[*history.Step]string       // see changedSource
 
-	isIntermediate map[string]bool   // by path without links
+	isIntermediate map[string]bool   // by path without links; also what "make clean" has removed
 	stale          map[string]string // the files that a new run would use again, with the reasons
 	staleSources   map[string]bool   // whose edits these files lack
+	isPrinted      map[string]bool   // see history.Step.PrintedTo
 	warnings       []string
 }
 
 // New finds the commands of the project at top. here is the working directory.
 func New(record *history.Record, top, here string) *Project {
+	record, cleaned := record.WithoutCleaning()
 	p := &Project{
 		record: record, top: top, here: here, warnings: []string{},
 		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
-		isIntermediate: map[string]bool{}, staleSources: map[string]bool{},
+		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {
@@ -130,6 +132,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
 		p.warnOfRepeats(t)
 		p.warnOfStages(t)
+		p.warnOfUnbuiltEdits(ctx, t)
 	}
 	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
 	r.Warnings = p.warnings
@@ -170,7 +173,7 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 		if s.Sweep != "" {
 			what = "sweep " + s.Sweep
 		}
-		entries = append(entries, p.entry(s, nil, cmp.Or(p.facts.Progress[s.ID], NotDownloaded), what))
+		entries = append(entries, p.entry(s, nil, p.facts.progressOf(s), what))
 	}
 	return entries
 }

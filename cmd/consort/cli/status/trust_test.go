@@ -12,6 +12,8 @@ func TestHarmlessChanges(t *testing.T) {
 		chain = "fit <model <a.fits >chain; plot <chain <style >fig; "
 		build = "make <m <k >mo >fo >exe; sim <exe >out; edit m; make <m <fo >mo >exe; sim <exe >out; "
 		cache = "f <raw >cache >out; f <cache >out; "
+		model = "make <m.c >m.o >m.mod >exe; exe:1 <exe <par >out; "
+		clean = "gmake <m.o <m.mod <exe -m.o -m.mod -exe; "
 	)
 	for _, c := range []struct{ events, text, commands string }{
 		{build + "edit notes", "[exe fo mo] up to date", ""},
@@ -28,6 +30,17 @@ func TestHarmlessChanges(t *testing.T) {
 		{"make <c >d >o; edit c; make <c <d >d >o", "[d o] up to date", ""},
 		{"gen <p >k; make <m <k >mo >fo; edit m; make <m >mo; edit p", "[fo mo] out of date: needs k", "gen make"},
 		{"make <m <k >mo >fo; f <fo >cache >out; f <cache >out; edit m; make <m >mo", "[out] up to date", ""},
+
+		{model + "rm m.o; rm m.mod", "[exe] up to date", ""},
+		{model + "rm m.o; edit m.c", "m.c has changed", "make exe:1"},
+		{model + clean + "edit notes", "[out] up to date", ""},
+		{model + "make; " + clean + "edit notes", "[out] up to date", ""},
+		{model + clean + "edit m.c", "[out] out of date: needs exe", "make exe:1"},
+		{model + clean + "edit par", "exe:1 needs the deleted exe", "make exe:1"},
+		{model + "rm exe; edit par", "exe:1 needs the deleted exe", "make exe:1"},
+		{"make <m.c >m.o >lib.a; rm m.o", "[lib.a] up to date", ""},
+		{"make <m.c >m.o >lib.a; rm lib.a", "lib.a is missing", "make"},
+		{"make <par >star.mod >fig; rm star.mod", "star.mod is missing", "make"},
 
 		{chain + "edit model; accept model", "[fig] up to date", ""},
 		{chain + "edit model; accept model; edit model", "model has changed", "fit plot"},
@@ -100,4 +113,29 @@ func TestOnlyCodeChangesNotebook(t *testing.T) {
 	w.want("[out] up to date", "")
 	save("23", "x = 2 # slope", "The fit")
 	w.want("a.ipynb has changed", "consort run nb")
+}
+
+func TestEditThatMakeHasNotRead(t *testing.T) {
+	const build = "make <Makefile <m <k >mo >ko >exe; edit m; "
+	for events, isWarned := range map[string]bool{
+		"make <Makefile": true,
+		"make <Makefile; cat <m >copy; edit k; make <k <mo >ko >exe": true,
+		"make; accept m; edit m; make":                               true,
+
+		"edit notes":                            false,
+		"make; accept m":                        false,
+		"make; make <m <ko >mo >exe":            false,
+		"make <m <ko >mo >exe; make":            false,
+		"make <m >mo !fail; make <mo <ko >exe":  false,
+		"make ?m ?k ?ko >mo >exe !blind":        false,
+		"build <m <ko >mo >exe; make":           false,
+		"edit mo; edit exe; make":               false,
+		"edit Makefile; make <Makefile <m >exe": false,
+	} {
+		w := newWorld(t)
+		w.do(build + events)
+		if _, lines := w.report(); strings.Contains(lines, "built nothing from your edit of m,") != isWarned {
+			t.Errorf("%s\n%s\nwant a warning about m: %t", events, lines, isWarned)
+		}
+	}
 }
