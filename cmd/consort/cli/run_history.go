@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/streams"
 	"consort/shared/config"
 )
 
@@ -60,6 +61,9 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 	step.Words = r.asked.Words
 	step.Stdin = r.script.Stdin()
 	step.Stdout = origin.Stdout
+	if printed := streams.Path(r.Out); printed != "" {
+		step.PrintedTo, _ = filepath.Rel(step.Dir, printed) // a file on another drive gets no hint
+	}
 	step.Sweep = r.asked.Sweep
 	step.Federation = r.federation
 	step.Inputs = r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@")))
