@@ -33,7 +33,7 @@ Files that have expired on the server are taken from the project and from git. T
 CITATION.cff, unless you give them.
 
 A script can depend on a file that it never reads, for example by checking that the file exists. The crate leaves such
-files out, so run "consort reproduce" once before you publish the crate.`
+files out, unless a makefile needs them for a job's outputs. So run "consort reproduce" once before you publish the crate.`
 
 // crateExport is one "consort crate", or one "consort prov export" of a whole study.
 type crateExport struct {
@@ -98,6 +98,7 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	e := &c.export
 	e.Notef = c.notifyLine
 	e.Warnf = c.insist
+	e.DryRun = c.dryRun
 	e.Data = e.Data || e.AllFiles
 	e.SweepOfTable = c.savedTables().read
 	e.Scanner = c.newScanner()

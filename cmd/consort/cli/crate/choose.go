@@ -38,6 +38,10 @@ const repeatedBytes = 64 << 10
 // choose decides about the files of projects and jobs: by their paths, and then also by what is on the disk now.
 func (e *Export) choose(ctx context.Context) error {
 	e.decideAll()
+	if err := e.markPrerequisites(ctx); err != nil {
+		return err
+	}
+	e.decideAll()
 	e.locate(ctx)
 	e.decideAll()
 
@@ -89,7 +93,7 @@ func (e *Export) decide(en *entry) {
 }
 
 func (e *Export) isUnread(f *entry) bool {
-	isAskedFor := f.isAdded || !e.OnlyRead && (e.Data || f.isCode || e.Files.Path(f.SHA256) != "")
+	isAskedFor := f.isAdded || f.isPrerequisite || !e.OnlyRead && (e.Data || f.isCode || e.Files.Path(f.SHA256) != "")
 	return !isAskedFor && (f.use == script.NotRead || f.isReplaced && f.use != script.Read)
 }
 

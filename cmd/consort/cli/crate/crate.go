@@ -6,6 +6,7 @@
 //	survey.go, steps.go, targets.go  what the server's records say about the study as a whole
 //	entries.go                       makes the list
 //	choose.go, patterns.go           decide about each entry
+//	prerequisites.go, makefile.go    find the unread files that make needs
 //	locate.go, expired.go            look for entries on this machine
 //	project.go, records.go           hide what they can of the files that are left out
 //	report.go, review.go             tell the author, before and after writing
@@ -38,6 +39,7 @@ type Export struct {
 
 	OnlyRead      bool // Data means what is fit for publication, not all that the jobs have received and written
 	AllowSecrets  bool // with OnlyRead: keep the outputs in which a site has found a secret
+	DryRun        bool // the messages have all details
 	With, Without []string
 	Dir, Project  string // the working directory, and the top of the project
 	Citation      rocrate.Citation

@@ -29,6 +29,8 @@ type sentFile struct {
 	isCode     bool // the server keeps it with the definition
 	isProduced bool // by an earlier step
 	isReplaced bool // see userapi.GroupFile.Replaced
+
+	isPrerequisite bool // unread, but make needs it
 }
 
 func (f *entry) listed() filelist.Entry {
@@ -43,6 +45,7 @@ type sentProject struct {
 	code        map[string][]*entry // those with isCode, by SHA-256
 	index       script.Index
 	directories set  // that the jobs need
+	written     set  // by the jobs, from their working directory
 	isObserved  bool // all records say which files were read
 }
 
@@ -51,7 +54,7 @@ func (e *Export) newProject(step int, ref string) *sentProject {
 	source := e.study.Source(ref)
 	p := &sentProject{
 		script: source.Definition.Script, files: map[string]*entry{}, code: map[string][]*entry{}, directories: set{},
-		index: source.Folder.Index(source.Definition.Script.Directory), isObserved: true,
+		index: source.Folder.Index(source.Definition.Script.Directory), isObserved: true, written: set{},
 	}
 	if runs := e.runs[e.study.Steps[step].ID]; runs != nil && p.script.Place == "" {
 		p.dir = runs[len(runs)-1].Dir
@@ -90,6 +93,7 @@ func (p *sentProject) addJob(j *userapi.JobRecord) {
 	}
 	for _, f := range study.Manifest(j) {
 		p.directories.addParents(f.Path)
+		p.written[script.ResultPath(p.script.Directory, f.Path)] = true
 	}
 
 	for read := range j.ProjectFiles() {

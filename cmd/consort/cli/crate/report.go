@@ -77,7 +77,9 @@ func (e *Export) announce() error {
 	e.reportUnread()
 	e.reportExcluded()
 	e.reportIncluded()
-	e.reportDirectories()
+	if e.DryRun {
+		e.reportDirectories()
+	}
 	e.reportSoftware()
 	if e.OnlyRead && len(e.study.Licences()) == 0 {
 		e.Notef("The crate has no licence, so readers may not reuse its files. Choose one with --license, such as CC-BY-4.0.")
@@ -188,6 +190,8 @@ func (e *Export) reportIncluded() {
 	}
 
 	sayNames(e.Notef, "Added by --with", e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isAdded }))
+	sayNames(e.Warnf, "The crate includes these unread files, because make needs them to exist",
+		e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isPrerequisite }))
 	e.Report.Staying = e.namesWhere(mayBeMissed)
 	e.Report.OwnPackages = e.namesWhere(func(en *entry) bool { return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" })
 
@@ -258,9 +262,8 @@ func (e *Export) reportSoftware() {
 
 	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software "+
 		"installed at the site")
-	e.Notef("Warning: readers must install the dependencies of these steps themselves: %s. The jobs used the "+
-		"software installed at the site, so the crate cannot say which programs and packages they need. To record "+
-		"the exact versions, run these steps with a dependency list, or with --packages current.", labels)
+	e.Notef("Warning: readers must install the dependencies of these steps themselves: %s. To record "+
+		"the versions, run these steps with a dependency list, or with --packages current.", labels)
 }
 
 func (e *Export) report(leftOut *reproduce.Tally) {

@@ -1,0 +1,83 @@
+package crate
+
+import (
+	"context"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/cmd/consort/cli/reproduce"
+	"consort/shared/script"
+	"consort/shared/userapi"
+)
+
+// Make fails without a prerequisite, even if nothing reads that file. So a crate has the prerequisites of the files that
+// a job has written. Those of other targets, such as a manuscript, stay private.
+
+func (e *Export) markPrerequisites(ctx context.Context) error {
+	isPublished := set{} // see sharePublished
+	for _, en := range e.entries {
+		if !en.isPrivate() {
+			isPublished[en.names[0]+en.SHA256] = true
+		}
+	}
+
+	for _, p := range e.projects {
+		needed, err := e.prerequisitesOf(ctx, p)
+		if err != nil {
+			return err
+		}
+		for _, f := range p.files {
+			name := f.inJob()
+			isMissing := f.whyNot == unread && !f.isReplaced && !isPublished[f.Name+f.SHA256]
+			f.isPrerequisite = isMissing && needed[name] && !p.written[name]
+		}
+	}
+	return nil
+}
+
+// inJob returns the path of a file from the working directory of its script.
+func (f *entry) inJob() string { return script.ResultPath(f.project.script.Directory, f.stored) }
+
+func (e *Export) prerequisitesOf(ctx context.Context, p *sentProject) (set, error) {
+	included := ""
+	texts := map[string]string{".": ""} // by the directory in which make has run
+	for _, stored := range slices.Sorted(maps.Keys(p.files)) {
+		f := p.files[stored]
+		name := strings.ToLower(path.Base(stored))
+		isMain := name == "makefile" || name == "gnumakefile"
+		isPart := path.Ext(name) == ".mk" || strings.HasPrefix(name, "makefile.") || name == "make.inc"
+		if !isMain && !isPart || f.use != script.Read || f.whyNot != "" {
+			continue
+		}
+
+		text, err := e.textOf(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		if isMain {
+			texts[path.Dir(f.inJob())] = text
+		} else {
+			included += text + "\n"
+		}
+	}
+
+	needed := set{}
+	for dir, text := range texts {
+		maps.Copy(needed, parseMakefile(included+text).needs(dir, p.written.sorted()))
+	}
+	return needed, nil
+}
+
+// textOf returns the content of a file that the server has.
+func (e *Export) textOf(ctx context.Context, f *entry) (string, error) {
+	var text strings.Builder
+	asked := []userapi.StudyFile{{Job: f.job, SHA256: f.SHA256, Size: f.Size}}
+	err := reproduce.ReadFiles(ctx, e.Client, asked, func(_ int, r io.Reader) error {
+		_, err := io.Copy(&text, r)
+		return err
+	})
+	return text.String(), err
+}
