@@ -32,6 +32,9 @@ import (
 // exitIncomplete is the status of "consort reproduce" if nothing is wrong, but not all could be tried.
 const exitIncomplete = 3
 
+// notableCoreHours is the cost from which a reader wants to know it in advance.
+const notableCoreHours = 0.1
+
 const reproduceHelp = `Run the steps of a crate again, and compare their results with the recorded ones. CRATE is a zip file written by
 "consort crate", or the directory into which it was unpacked.
 
@@ -199,6 +202,9 @@ func (r *reproduction) say(format string, args ...any) {
 // adviceForAuthor matches the options of the export in a crate's list of omissions, which a reader cannot use.
 var adviceForAuthor = lazyregexp.New(` \(add with --[^)]*\)`)
 
+// routineOmission matches the omissions that no job needs, and the one that the plan states as the software.
+var routineOmission = lazyregexp.New(`^(\d+ files? of the project that no job has read|saved standard output|the dependencies of )`)
+
 func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	const most = 100
 	crate, keys := r.run.Crate, slices.Sorted(maps.Keys(report.Keys))
@@ -212,7 +218,9 @@ func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 		}
 	}
 	for _, text := range crate.LeftOut[:min(len(crate.LeftOut), most)] {
-		r.say("The crate's author left out: %s", adviceForAuthor.ReplaceAllString(text, ""))
+		if r.check || !routineOmission.MatchString(text) {
+			r.say("The crate's author left out: %s", adviceForAuthor.ReplaceAllString(text, ""))
+		}
 	}
 	for _, text := range crate.Warnings[:min(len(crate.Warnings), most)] {
 		r.say("The crate's author was warned: %s", text)
@@ -242,6 +250,25 @@ func (r *reproduction) endCheck(report *rocrate.Report) (err error) {
 	return err
 }
 
+// sayCodes names the software only once if all codes have the same.
+func (r *reproduction) sayCodes() {
+	var software []string
+	for _, code := range r.run.Crate.Codes {
+		software = append(software, r.run.Software(code.Ref))
+	}
+	isShared := len(slices.Compact(slices.Clone(software))) == 1
+
+	for i, code := range r.run.Crate.Codes {
+		r.say("Code %s (%.12s): %s", r.run.CodeName(code.Ref), code.Digest, cmp.Or(code.Command, code.Title))
+		if !isShared {
+			r.say("  software: %s", software[i])
+		}
+	}
+	if isShared {
+		r.say("Software: %s", software[0])
+	}
+}
+
 // agree shows the plan, and asks.
 func (r *reproduction) agree(ctx context.Context) error {
 	account, err := r.c.Account(ctx, "")
@@ -250,13 +277,12 @@ func (r *reproduction) agree(ctx context.Context) error {
 	}
 	crate, planned, sites := r.run.Crate, 0, []string{}
 	r.say("")
-	for _, code := range crate.Codes {
-		r.say("Code %s (%.12s): %s", r.run.CodeName(code.Ref), code.Digest, cmp.Or(code.Command, code.Title))
-		r.say("  software: %s", r.run.Software(code.Ref))
-	}
+	r.sayCodes()
 	for i, step := range r.run.Steps {
 		planned, sites = planned+step.Planned, append(sites, step.Sites...)
-		r.say("Step %d, %s: would run %d of %s.", i+1, step.Title, step.Planned, study.Count(step.Jobs, "job"))
+		if !r.yes || step.Planned < step.Jobs || len(step.Obstacles) > 0 {
+			r.say("Step %d, %s: would run %d of %s.", i+1, step.Title, step.Planned, study.Count(step.Jobs, "job"))
+		}
 		for _, text := range step.Obstacles {
 			r.say("  cannot run: %s", text)
 		}
@@ -283,7 +309,9 @@ func (r *reproduction) agree(ctx context.Context) error {
 	} else if r.run.As.Trusted {
 		how = "under the account of the site's agent, and WITHOUT ISOLATION unless that site has a sandbox"
 	}
-	r.say("According to the crate, its jobs took %s core hours in total.", usagetext.Hours(crate.Footprint.Total.CoreHours))
+	if hours := crate.Footprint.Total.CoreHours; hours >= notableCoreHours {
+		r.say("According to the crate, its jobs took %s core hours in total.", usagetext.Hours(hours))
+	}
 	r.say("The jobs would run as your own scripts (your user name on this server is %s) at the site %s, %s.",
 		cmp.Or(account.Name, "anonymous"),
 		strings.Join(slices.Compact(slices.Sorted(slices.Values(sites))), ", "), how)

@@ -30,6 +30,7 @@ func (r *reproduction) report(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.run.AcceptRebuilt(subjects)
 	r.saySteps(r.run.Steps)
 	accepted := r.sayTolerance()
 
@@ -41,7 +42,7 @@ func (r *reproduction) report(ctx context.Context) error {
 	r.saySubjects(subjects)
 	status := r.status(subjects)
 	if err == nil && status == nil {
-		r.say("Reproduced: %s.", subjectsSummary(subjects))
+		r.say("Reproduced: %s%s.", subjectsSummary(subjects), rebuiltSummary(r.run.Steps))
 	}
 	if r.output == jsonFormat {
 		err = errors.Join(err, r.printJSON(reproductionReport{
@@ -50,6 +51,25 @@ func (r *reproduction) report(ctx context.Context) error {
 		}))
 	}
 	return cmp.Or(err, status)
+}
+
+func rebuiltSummary(steps []*reproduce.Step) string {
+	var names []string
+	for _, s := range steps {
+		for _, f := range s.Files {
+			if f.Word == reproduce.Rebuilt {
+				names = append(names, f.Title())
+			}
+		}
+	}
+
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return "; " + names[0] + " was built again, with other bytes"
+	}
+	return "; " + project.Some(names) + " were built again, with other bytes"
 }
 
 func verdictLine(f reproduce.FileVerdict) string {
@@ -118,10 +138,14 @@ func (r *reproduction) saySteps(steps []*reproduce.Step) {
 		if s.Jobs > 1 && s.Ran() > s.Identical {
 			counts += ": " + verdictCounts(map[reproduce.Word]int{
 				reproduce.Identical: s.Identical, reproduce.SameData: s.SameData, reproduce.WithinTolerance: s.WithinTolerance,
-				reproduce.Different: s.Different, reproduce.NotCompared: s.NotCompared,
+				reproduce.Rebuilt: s.Rebuilt, reproduce.Different: s.Different, reproduce.NotCompared: s.NotCompared,
 			})
 		}
-		r.say("Step %d, %s: %s (%s)", i+1, s.Title, s.Word, counts)
+		line := fmt.Sprintf("Step %d, %s: %s", i+1, s.Title, s.Word)
+		if s.Jobs > 1 {
+			line += " (" + counts + ")"
+		}
+		r.say("%s", line)
 		r.sayFilesOf(s)
 		r.saySome("  ", most, s.Notes)
 		r.saySome("  not run: ", most, s.Obstacles)
@@ -134,7 +158,7 @@ func (r *reproduction) saySteps(steps []*reproduce.Step) {
 
 func (r *reproduction) sayFilesOf(s *reproduce.Step) {
 	const most = 10
-	if len(s.Files) > 0 {
+	if len(s.Files) > s.FileCounts[s.Word] {
 		r.say("  %s: %s", study.Count(len(s.Files), "file"), verdictCounts(s.FileCounts))
 	}
 	if s.Word == reproduce.SameData || s.Word == reproduce.NotCompared {

@@ -46,7 +46,7 @@ func makePaper(u *user) {
 		cd ..; ` + commitAll + `cd scripts; export ADS_TOKEN=` + plantedVariable + `
 		consort run --secret ADS_TOKEN clean.sh; consort run one.sh; consort run two.sh`)
 	u.ok(in+crateOf+"figures/*.txt", "3 steps with 3 jobs", "7 files of the project that no job has read",
-		"run once: consort reproduce", "needs the secret ADS_TOKEN", "!Set that environment variable", "!seems to contain")
+		"publish it: consort reproduce", "needs the secret ADS_TOKEN", "!Set that environment variable", "!seems to contain")
 }
 
 // crateBytes returns the user's crate as it is, followed by all its files.
@@ -147,7 +147,7 @@ func secretsNeedConsent(u *user) {
 	u.ok(in+crateOf+"fig --without login.yaml --without '*.log'", "may not run")
 	wantNotInCrate(u, "Betelgeuse42")
 	u.want(1, in+runCrate, "fig: identical", "read or may have read them (supply them with --input FILE): login.yaml")
-	u.ok(in+runCrate+" --input login.yaml", "uses your file from --input", "2 files: 2 identical")
+	u.ok(in+runCrate+" --input login.yaml", "uses your file from --input", "fig: identical", "!different")
 
 	u.want(1, in+"consort run env ADS_TOKEN=Deneb1234567 sh -c 'echo 1 >one' /home/ada/in; "+crateOf+"one",
 		"ADS_TOKEN", "/home/ada in", "was not written")
@@ -197,7 +197,7 @@ func filesAsTheAuthorKnowsThem(u *user) {
 	wantNotInCrate(u, "Alcor", "Thuban", "Electra")
 
 	u.ok(in+`for n in 1 2; do consort run -d res sh -c 'echo Ma""ia$0 >"list [a]"; echo 7$0 >fig$0' $n; done
-		echo edited >>res/list*; consort run sh -c 'cat -n res/fig1 >fig'; `+crateOf+"fig res/fig2 --without res/list*", "(add with --with): out/Alcor")
+		echo edited >>res/list*; consort run sh -c 'cat -n res/fig1 >fig'; `+crateOf+"fig res/fig2 --without res/list*", "!out/Alcor")
 	wantNotInCrate(u, "Maia")
 
 	// The record has the path of a file that was removed or edited, and its content shows where it has moved.
@@ -269,7 +269,7 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 		u.ok(in+shell+crateOf+"fig --quiet --with query.log", "(add with --allow-secrets): query.log, values.json\n", "!Set that environment")
 		wantNotInCrate(u, "qZxaaLmNwPbT", "searched")
 	}
-	u.ok(in+"PW=qZxaaLmNwPbT "+runCrate+" --secret PW", "3 files: 3 identical")
+	u.ok(in+"PW=qZxaaLmNwPbT "+runCrate+" --secret PW", "Reproduced: ", "!not compared", "!the same data")
 
 	const found = "query.log: the value of the secret PW"
 	u.ok(in+crateOf+"fig --allow-secrets", found, "!Left out: 2 files with")
@@ -309,7 +309,7 @@ func TestCrateAfterExpiry(t *testing.T) {
 		consort run --name s --each 'f=@raw/*' sh -c 'find $0 -type f | xargs cat >part' {f}
 		consort run sh -c 'cat in.txt loose s/*/part >fig'
 		echo v2 >notes.md; echo edited >in.txt; mv loose renamed
-		for job in $(consort prov lineage fig -o json | grep -o 'j0[0-9a-z]\{20,\}' | sort -u); do
+		for job in $(consort prov lineage fig -o json | grep -ow 'j0[0-9a-z]\{20,\}' | sort -u); do
 			consort job get $job -o json | grep -om1 'http.*/rest/[^"]*'$job
 		done >~/urls`)
 	for _, job := range strings.Fields(u.ok("cat ~/urls")) {

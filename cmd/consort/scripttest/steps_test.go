@@ -37,7 +37,8 @@ func unseededFit(u *user) {
 	u.ok(in+"consort prov export new/fig.txt --format rocrate --depth all --dry-run", "source/plot.sh")
 	u.ok(in+"consort prov cite new/fig.txt --bibtex", "{re-fit-", "{re-plot-", "Script plot.sh", "!copies")
 
-	u.want(1, in+export+"fig.txt --data=false; "+runCrate, "job of plot: different",
+	u.want(1, in+export+"fig.txt --data=false; "+runCrate, "job of plot: different")
+	u.ok(in+"consort reproduce --check ~/s.crate.zip",
 		"author left out: 1 file of the project that no job has read\n") // without the advice for the author
 	u.ok(in+"consort prov retract out/chain.txt --reason unseeded --yes >/dev/null 2>&1; consort prov cite fig.txt",
 		"out/chain.txt is retracted: unseeded")

@@ -90,6 +90,7 @@ type Step struct {
 	Notes     []string `json:"notes,omitempty"` // above all, where jobs have not got the new results of earlier steps
 	Verdict
 
+	unread  []string // files that the crate lacks, which matter only if a job fails
 	notes   Tally
 	isNoted map[[2]string]bool
 }

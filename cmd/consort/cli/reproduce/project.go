@@ -202,8 +202,7 @@ func (r *Run) renewFolder(s *submission, code string) (folder script.Folder) {
 			leftOut = append(leftOut, f.Path)
 		case f.Size > 0 && !r.canSend(f.SHA256):
 			if name := r.Crate.NameOf(code, f.Path); !s.step.isNoted[[2]string{withoutInputs, name}] {
-				s.step.note("the step runs without files that are missing from the crate, and that the original "+
-					"job did not read (supply them with --input)", name)
+				s.step.unread = append(s.step.unread, name)
 			}
 			leftOut = append(leftOut, f.Path)
 		default:

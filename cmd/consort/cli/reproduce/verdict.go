@@ -24,7 +24,8 @@ type Word string
 // The words of docs/reference/verdicts.md.
 const (
 	Different       Word = "different"
-	Failed          Word = "failed" // of a file; its job is Different
+	Failed          Word = "failed"      // of a file; its job is Different
+	Rebuilt         Word = "built again" // see AcceptRebuilt
 	WithinTolerance Word = "within tolerance"
 	SameData        Word = "the same data"
 	Identical       Word = "identical"
@@ -34,12 +35,14 @@ const (
 )
 
 // Words is ordered: a job or a step gets the first word that one of its parts has.
-var Words = []Word{Different, Failed, WithinTolerance, SameData, Identical, NotCompared, Empty, NotRun}
+var Words = []Word{Different, Failed, Rebuilt, WithinTolerance, SameData, Identical, NotCompared, Empty, NotRun}
 
 func (w Word) outranks(other Word) bool { return slices.Index(Words, w) < slices.Index(Words, other) }
 
 // IsSame reports whether something was compared, and accepted.
-func (w Word) IsSame() bool { return w == Identical || w == SameData || w == WithinTolerance }
+func (w Word) IsSame() bool {
+	return w == Identical || w == SameData || w == WithinTolerance || w == Rebuilt
+}
 
 // Verdict compares the jobs of a step with their records.
 type Verdict struct {
@@ -49,6 +52,7 @@ type Verdict struct {
 	Identical       int `json:"identical"`
 	SameData        int `json:"sameData"`
 	WithinTolerance int `json:"withinTolerance"`
+	Rebuilt         int `json:"builtAgain,omitempty"`
 	Different       int `json:"different"`
 	NotCompared     int `json:"notCompared"`
 
@@ -65,7 +69,7 @@ type Verdict struct {
 
 // Ran returns the number of jobs that have a verdict.
 func (v *Verdict) Ran() int {
-	return v.Identical + v.SameData + v.WithinTolerance + v.Different + v.NotCompared
+	return v.Identical + v.SameData + v.WithinTolerance + v.Rebuilt + v.Different + v.NotCompared
 }
 
 func (v *Verdict) addJob(word Word, example string) {
@@ -133,6 +137,10 @@ func (r *Run) addFailed(step int, old *row, why string, obstacles *Tally) {
 		}
 	}
 
+	for _, name := range r.Steps[step].unread {
+		r.Steps[step].note("the step ran without files that are missing from the crate, and that the original "+
+			"job did not read (supply them with --input)", name)
+	}
 	for _, f := range study.Manifest(old.JobRecord) {
 		if !filelist.IsFolder(f.Path) {
 			v.addFile(r.newFileVerdict(step, old.JobRecord, f).with(word, reason))

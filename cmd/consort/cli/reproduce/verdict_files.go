@@ -34,6 +34,8 @@ type FileVerdict struct {
 	job      string
 	recorded userapi.RecordFile
 	gap      samedata.Gap
+
+	isCompiled bool // both files are
 }
 
 // Title returns the name with the row.
@@ -195,6 +197,7 @@ func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.
 
 	f.Word = wordOf[result.Verdict]
 	f.Reason = cmp.Or(result.Reason, "only timestamps or formatting differ")
+	f.isCompiled = isCompiled(a) && isCompiled(b)
 	f.Relative = result.Relative
 	f.gap = result.Largest
 	if f.gap.Exceeds(samedata.Gap{}) {

@@ -1,0 +1,40 @@
+package scripttest
+
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestCrateOfCompiledCode(t *testing.T) {
+	testenv.Need(t, "make")
+	testenv.Need(t, "cc")
+	u := atDev(t)
+	in := enter("compiled")
+	u.ok(in + `printf 'H = unused.h\nmodel: model.c $(H)\n\tcc -DN=$$(date +%%s%%N) -o model model.c\npaper.pdf: ms.tex\n' >Makefile
+		echo 'long n = N; int puts(const char *); int main(void) { puts("42"); }' >model.c
+		echo '// empty' >unused.h; echo Sad""r >ms.tex; mkdir spare
+		consort run make; consort run sh -c './model >answer'`)
+
+	u.ok(in+crateOf+"answer --dry-run", "empty directories")
+	u.ok(in+crateOf+"answer", "make needs them to exist: unused.h\n", "(add with --with): ms.tex\n", "!empty directories")
+	wantNotInCrate(u, "Sadr")
+	u.ok(in+runCrate, "job of make: built again", "Reproduced: answer is the same; model was built again",
+		"!different", "!had more files", "!left out", "!would run 1", "!core hours")
+	u.want(1, in+"echo n | consort reproduce --site local ~/s.crate.zip", "would run 1 of 1 job", "Software: no packages")
+	u.ok(in+"consort reproduce --check ~/s.crate.zip", "left out: 1 file of the project", "left out: the dependencies")
+
+	u.want(1, in+crateOf+"model; "+runCrate, "model is different", "!built again")
+	u.want(1, in+crateOf+"answer --without unused.h; "+runCrate, "No rule to make target", "had more files")
+
+	u.ok(in + `consort run sh -c './model >answer; date +%N >stamp'`)
+	u.want(1, in+crateOf+"answer; "+runCrate, "answer is the same; the first step that differs is 1", "!built again")
+}
+
+func TestUnreadFilesAreNamedAfterAFailure(t *testing.T) {
+	u := atDev(t)
+	in := enter("unread")
+	u.ok(in + `consort run sh -c 'echo 1 >a; date +%N' >log; consort run sh -c 'cat a >b'; consort run sh -c 'test -e log && cat a >c'`)
+	u.ok(in+crateOf+"b; "+runCrate, "!did not read")
+	u.want(1, in+crateOf+"c; "+runCrate, "did not read (supply them with --input): log")
+}
