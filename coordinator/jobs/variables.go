@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"maps"
 	"strings"
 
 	"consort/coordinator/auth"
@@ -9,8 +10,10 @@ import (
 	"consort/shared/script"
 )
 
-// ownVariables are set by the client for its own purposes.
-var ownVariables = []string{script.RunnerVariable, sbatch.ArrayIDVariable, sbatch.TaskVariable, sbatch.RoundVariable}
+// isOwnVariable reports whether the client sets a variable for its own purposes.
+func isOwnVariable(name, _ string) bool {
+	return name == script.RunnerVariable || name == sbatch.RoundVariable || strings.HasPrefix(name, "SLURM_ARRAY_")
+}
 
 // Variables returns the environment variables that the job of a script was given, without secrets. Any value can be a
 // key, so the result is nil unless p owns the job.
@@ -34,8 +37,6 @@ func (s *Service) Variables(p auth.Principal, j *Job) map[string]string {
 	if len(d.Script.PythonPath) > 0 {
 		variables["PYTHONPATH"] = strings.Join(d.Script.PythonPath, ":")
 	}
-	for _, name := range ownVariables {
-		delete(variables, name)
-	}
+	maps.DeleteFunc(variables, isOwnVariable)
 	return variables
 }
