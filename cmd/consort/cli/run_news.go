@@ -22,8 +22,7 @@ func (r *scriptRun) openNews() {
 	r.news.IsDryRun = r.flags.dryRun
 	r.asked.Reporter = r.news
 
-	here := realPath(".")
-	r.news.Remember(r.stateDir(), project.Of(here), here+"\n"+scriptAmong(r.asked.Words))
+	r.news.Remember(r.stateDir(), project.Around(realPath(".")), scriptAmong(r.asked.Words))
 }
 
 // scriptAmong returns the word that stays when a command gets other arguments.
@@ -59,6 +58,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 	_, hasGit := origin.Sent[git]
 	isGitLeftOut := !hasGit && dir.Exists(git)
 
+	isSilent := r.logTail.String() == "" && r.asked.Sweep == ""
 	lacking := joblog.Lacking(log, dir, origin.Sent, origin.HasDelivered)
 	switch {
 	case lacking != nil:
@@ -68,15 +68,13 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 	case r.script == nil:
 	case joblog.LacksSoftware(log):
 		r.script.AdviseOnList()
-	case lastAttempt(job).ExitCode != nil:
+	case lastAttempt(job).ExitCode != nil && (isSilent || joblog.LacksFile(log)):
 		others := r.script.Addable()
-		if isGitLeftOut {
+		if isGitLeftOut && isSilent && others != nil {
 			others = append(others, git)
 		}
-		const doubt = "If the job has lacked one of these paths, add it with --with"
-		isNew := others != nil && r.news.IsNew(news.Topic{Text: doubt, IsUrgent: true, IsByKind: true, IsAside: true}, others...)
-		if isNew || others != nil && joblog.LacksFile(log) {
-			r.insist("%s: %s", doubt, project.Some(others))
+		if others != nil {
+			r.insist("If the job has lacked one of these paths, add it with --with: %s", project.Some(others))
 		}
 	}
 }

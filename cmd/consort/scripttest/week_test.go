@@ -75,6 +75,18 @@ func TestFailureOnTerminal(t *testing.T) {
 	u.onTerminal("cd ~/plain; ! consort run fit.py", `File "fit.py", line 1`, "--packages current")
 }
 
+func TestScriptHearsOfTheDataThatItNames(t *testing.T) {
+	u := atDev(t)
+	u.ok(`git init -q; mkdir data; echo 1 >data/a.dat; echo data >.gitignore; echo 'ls data/ | wc -l' >count.sh; echo 'data=1' >other.sh`)
+	const said = "--with: data"
+	u.ok("consort run true", said)
+	u.ok("consort run other.sh", "!"+said)
+	u.ok("consort run count.sh", said)
+	u.ok("consort run count.sh", "!"+said)
+	u.ok("consort run --with data count.sh; consort run count.sh", said)
+	u.want(2, "consort run sh -c 'echo syntax error >&2; exit 2'", "!--with")
+}
+
 func TestOptionsOfProject(t *testing.T) {
 	u := atDev(t)
 	u.ok(`git init -q ..; mkdir ../data ../cal; echo 1 | tee ../data/a ../data/b.tmp ../cal/c; printf 'data\ncal\n' >../.gitignore

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/cmd/consort/cli/project"
@@ -28,10 +29,12 @@ const (
 type memory struct {
 	file   string
 	script string
+	place  string // of the working directory in the project
 	before stored // when the command began
 
-	holding map[string]bool // the facts of this command
-	heard   map[string]bool // those that it has printed
+	mentioned map[string]bool // paths
+	holding   map[string]bool // the facts of this command
+	heard     map[string]bool // those that it has printed
 }
 
 // stored is the file of one project.
@@ -48,15 +51,17 @@ type lastRun struct {
 
 func shortHash(text string) string { return filelist.Hash([]byte(text))[:16] }
 
-// Remember makes the Reporter leave out what earlier commands in the project at top have said. script is the same for a
+// Remember makes the Reporter leave out what earlier commands in the project have said. script is the same for a
 // command that is repeated with other options or arguments.
-func (r *Reporter) Remember(stateDir, top, script string) {
+func (r *Reporter) Remember(stateDir string, dir project.Dir, script string) {
 	if stateDir == "" {
 		return
 	}
+	top := dir.Local(project.Up(dir.Levels))
 	m := &r.memory
+	m.place = project.Dir{Here: top}.Shown(dir.Here)
 	m.file = filepath.Join(stateDir, memoryDir, shortHash(cmp.Or(filestamp.Identity(top), top)))
-	m.script = shortHash(script)
+	m.script = shortHash(path.Join(m.place, script))
 	m.before = m.read()
 }
 
@@ -77,14 +82,35 @@ func (s stored) entries() int {
 	return n
 }
 
-// meet reports whether a fact is new. A known fact is new again if it did not hold for the last run of the script, as
-// when the user forgets the --with of that run.
-func (m *memory) meet(topic Topic, item string, isHeard bool) (isNew bool) {
-	key := shortHash(topic.fact(item))
+// key identifies what a topic says about one item, from whichever directory of the project.
+func (m *memory) key(topic Topic, item string) string {
+	if !topic.IsOfUpload {
+		return shortHash(strings.ReplaceAll(topic.Text+"\n"+item, "../", ""))
+	}
+	p := path.Join(m.place, item)
+	if path.Ext(p) != "" && !project.IsHidden(p) {
+		p = path.Dir(p) + "/*" + path.Ext(p)
+	}
+	return shortHash(p)
+}
+
+// meet reports whether a fact is new.
+func (m *memory) meet(topic Topic, item string, isHeard bool) bool {
+	key := m.key(topic, item)
+	isNew := m.meetKey(key, topic, m.knowsDirectory(topic, item), isHeard)
+	if topic.IsOfUpload && m.mentioned[item] {
+		isNew = m.meetKey(shortHash(m.script+key), topic, false, isHeard) || isNew
+	}
+	return isNew
+}
+
+// meetKey counts a known fact as new if it did not hold for the last run of the script, as when the user forgets the
+// --with of that run.
+func (m *memory) meetKey(key string, topic Topic, isImplied, isHeard bool) (isNew bool) {
 	number, isTold := m.before.Told[key]
 	last := m.before.Scripts[m.script]
 	hasReturned := isTold && number < last.Known && !last.Holding[key] && topic.mayReturn()
-	isNew = hasReturned || !isTold && !m.knowsDirectory(topic, item)
+	isNew = hasReturned || !isTold && !isImplied
 
 	if !isNew || isHeard {
 		m.holding[key] = true
@@ -97,7 +123,7 @@ func (m *memory) meet(topic Topic, item string, isHeard bool) (isNew bool) {
 
 func (m *memory) knowsDirectory(topic Topic, item string) bool {
 	for dir := range project.WithFolders(path.Dir(item)) {
-		if _, isTold := m.before.Told[shortHash(topic.fact(dir))]; isTold && topic.IsByKind {
+		if _, isTold := m.before.Told[m.key(topic, dir)]; isTold && topic.IsOfUpload {
 			return true
 		}
 	}

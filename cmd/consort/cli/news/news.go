@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"sync"
 
@@ -17,11 +16,13 @@ import (
 type Topic struct {
 	Text string
 
-	IsUrgent   bool // a new fact is printed even with --quiet
-	IsDetail   bool // nobody would act on the fact, so only --dry-run prints it
-	IsAside    bool // the fact is not repeated after a failure
-	IsOfUpload bool // the fact says that the job does not get a path
-	IsByKind   bool // a path is not new if the topic has had one with the same directory and extension, or its directory
+	IsUrgent bool // a new fact is printed even with --quiet
+	IsDetail bool // nobody would act on the fact, so only --dry-run prints it
+	IsAside  bool // the fact is not repeated after a failure
+
+	// IsOfUpload marks the topics that say that the job does not get a path. Such a path is not new if one of these
+	// topics has had its directory, or a path with the same directory and extension.
+	IsOfUpload bool
 }
 
 // Urgent returns an urgent Topic.
@@ -41,14 +42,6 @@ func (t Topic) line(items []string) string {
 		return t.Text
 	}
 	return t.Text + ": " + project.Some(items)
-}
-
-// fact identifies what a topic says about one item.
-func (t Topic) fact(item string) string {
-	if t.IsByKind && path.Ext(item) != "" && !project.IsHidden(item) {
-		item = path.Dir(item) + "/*" + path.Ext(item)
-	}
-	return t.Text + "\n" + item
 }
 
 // Notes has items by what is said about them.
@@ -72,7 +65,7 @@ type Reporter struct {
 
 // New returns a Reporter that passes its lines to a function.
 func New(print func(line string)) *Reporter {
-	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{holding: map[string]bool{}, heard: map[string]bool{}}}
+	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{holding: map[string]bool{}, heard: map[string]bool{}, mentioned: map[string]bool{}}}
 }
 
 // Progressf says what the command is doing now. --quiet hides it.
@@ -125,12 +118,11 @@ func (r *Reporter) Say(topic Topic, items ...string) {
 	}
 }
 
-// IsNew is Say for a caller that prints its own line.
-func (r *Reporter) IsNew(topic Topic, items ...string) bool {
+// NoteMention says that the script names a path. If a topic IsOfUpload, that path is new once for each such script.
+func (r *Reporter) NoteMention(p string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	_, isNew := r.sift(topic, items, topic.IsUrgent || !r.IsQuiet)
-	return isNew
+	r.memory.mentioned[p] = true
 }
 
 // sift returns the new items. If the user hears of them, later commands know them.

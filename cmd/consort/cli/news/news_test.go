@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/filestamp"
 )
 
@@ -15,12 +16,12 @@ func TestOnlyNewsIsPrinted(t *testing.T) {
 	if err := os.Mkdir(top, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	ignored := Topic{Text: "ignored", IsByKind: true}
+	ignored := Topic{Text: "ignored", IsOfUpload: true}
 	check := func(what, command, want string, run func(r *Reporter)) {
 		t.Helper()
 		var lines []string
 		r := New(func(line string) { lines = append(lines, line) })
-		r.Remember(state, top, command)
+		r.Remember(state, project.Dir{Here: top}, command)
 		run(r)
 		r.Save()
 		if got := strings.Join(lines, "|"); got != want {
@@ -41,6 +42,13 @@ func TestOnlyNewsIsPrinted(t *testing.T) {
 	check("dry run", "fit", "ignored: raw, 1.log|aside|detail|urgent", func(r *Reporter) { r.IsDryRun = true; usual(r) })
 	check("failure", "fit", "ignored: raw, 1.log|urgent", func(r *Reporter) { usual(r); r.AfterFailure() })
 	check("new items", "plot", "ignored: cal", func(r *Reporter) { r.Say(ignored, "raw", "raw/x", "1.log", "2.log", "cal") })
+	mentions := func(r *Reporter) { r.NoteMention("raw"); usual(r) }
+	check("a script names the path", "sum", "ignored: raw", mentions)
+	check("that script again", "sum", "", mentions)
+	check("from a subdirectory", "", "", func(r *Reporter) {
+		r.Remember(state, project.Dir{Here: filepath.Join(top, "src"), Levels: 1}, "model")
+		r.Say(Topic{Text: "untracked", IsOfUpload: true}, "../raw")
+	})
 	check("always", "fit", "stale|working", func(r *Reporter) { usual(r); r.Insistf("stale"); r.Progressf("working") })
 
 	check("facts vanish", "fit", "", func(*Reporter) {})

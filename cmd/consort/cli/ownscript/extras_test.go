@@ -85,7 +85,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		},
 		{
 			name: "trial of the same program", files: ignoresOut, produced: byPath{"out/a": "1"}, command: Command{Results: "b"},
-			sent: "out/", note: "if the job needs them: out/a", lacksData: true,
+			sent: "out/", note: "has produced it; if the job needs it, add it with --with: out/a", lacksData: true,
 		},
 		{
 			name: "module that a nested repository ignores", command: Command{Words: []string{"a.py"}, Env: []string{"PYTHONPATH=sub"}},

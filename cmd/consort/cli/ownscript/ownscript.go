@@ -9,6 +9,7 @@
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
+//   - mentions.go: left-out paths that the script names
 //   - foreign.go: programs for other systems; lfs.go: Git LFS; language.go: scripts that need no Python
 //   - parts.go: the option --checkpoint; streams.go: its standard input and output
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
@@ -233,6 +234,7 @@ func (s *Script) Addable() []string { return s.files.Addable(s.Origin.IsDependen
 
 func (s *Script) report() {
 	maps.Copy(s.notes, s.files.Notes(s.Origin.IsDependencyList))
+	s.noteMentions()
 	s.SayAll(s.notes)
 	for _, pattern := range s.files.IdlePatterns() {
 		if !slices.Contains(s.ProjectWithout, pattern) {

@@ -9,8 +9,7 @@ import (
 	"consort/shared/delivery"
 )
 
-// This file decides which outputs of earlier jobs are inputs of this one. A checkpoint cannot be told from an input for
-// certain, so the user sees each such decision, even with --quiet.
+// This file decides which outputs of earlier jobs are inputs of this one.
 
 // judgeOutput is judge for a file that git does not track.
 func (w *search) judgeOutput(resolved string, info fs.FileInfo) File {

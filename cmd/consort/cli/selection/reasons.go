@@ -84,7 +84,7 @@ const (
 
 // omitted returns the topic of paths that few jobs miss. After a failure, Addable names them.
 func omitted(text string) news.Topic {
-	return news.Topic{Text: because + text, IsAside: true, IsOfUpload: true, IsByKind: true}
+	return news.Topic{Text: because + text, IsAside: true, IsOfUpload: true}
 }
 
 var topics = map[Reason]news.Topic{
@@ -110,8 +110,10 @@ var topics = map[Reason]news.Topic{
 
 	PrivateModule: news.Urgent(because + "git ignores this module or it is behind a symbolic link" + addIt),
 	Edited:        news.Urgent(because + "it has changed since a job produced it, and is not in git" + addIt),
-	KeptBack: news.Urgent("Warning: these files are left out, because this script or a later step produced them; add them " +
-		"with --with if the job needs them"),
+	KeptBack: {
+		Text:     because + "this script or a later step has produced it" + addIt,
+		IsDetail: true, IsOfUpload: true,
+	},
 	SavedState: news.Urgent("The rows start without these files, which match --checkpoint; if one of them is an input, add " +
 		"it with --with"),
 	Changing: news.Urgent("Warning: left out, because another program is writing these files"),

@@ -121,6 +121,9 @@ func (p *Project) judgeOtherMaker(t *task) {
 		if before == nil || title(before.last()) == title(in.maker.last()) || t.files == nil {
 			continue
 		}
+		if before.last().IsMake() && in.maker.last().IsMake() { // "make model" and "make" follow the same rule
+			continue
+		}
 
 		p.notef("%s was produced from %s, but its input %s now comes from %s. To keep the earlier result, run "+
 			`"consort status --forget %s".`,

@@ -1,0 +1,41 @@
+package ownscript
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+
+	"consort/cmd/consort/cli/history"
+)
+
+// noteMentions finds the paths that are left out although the script seems to read them. Without them, a script with a
+// pattern such as data/*.fits succeeds, and its result is wrong.
+func (s *Script) noteMentions() {
+	const most = 100
+	paths := s.Addable()
+	for _, p := range paths[:min(len(paths), most)] {
+		if s.isMentionedAsPath(p) && !s.hasOutputsIn(p) { // otherwise the script probably writes there
+			s.NoteMention(p)
+		}
+	}
+}
+
+// isMentionedAsPath is isMentioned, but does not take a variable "data" for the directory of that name.
+func (s *Script) isMentionedAsPath(p string) bool {
+	if isMentioned := s.isMentioned(p); !isMentioned || s.isFile(p) {
+		return isMentioned
+	}
+	name := regexp.QuoteMeta(path.Base(p))
+	asPath := regexp.MustCompile(`["'/]` + name + `["'/]|[\s=<]` + name + `/`)
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.source)), asPath.Match)
+}
+
+func (s *Script) hasOutputsIn(p string) bool {
+	for local := range s.Origin.Products.Files {
+		if history.IsWithin(local, s.local(p)) {
+			return true
+		}
+	}
+	return false
+}
