@@ -67,7 +67,8 @@ func (c *crateExport) sayDoubts() {
 		"excluded, because --without can miss a file that has moved and changed",
 		report.Staying, c.mostLines())
 	c.sayList("Consort cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
-	c.sayList("Sites cannot tell whether an empty file was read, so the crate shows the names of these empty files", report.Empty, c.mostLines())
+	c.sayList("Sites cannot tell whether an empty file was read, so the crate shows these names; leave out a private one "+
+		"with --without", report.EmptyToShow, c.mostLines())
 	c.sayList("These steps are included only because a job may have read their outputs; to drop a step, exclude "+
 		"its outputs with --without",
 		report.UnknownSteps, c.mostLines())

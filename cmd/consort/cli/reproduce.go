@@ -202,8 +202,9 @@ func (r *reproduction) say(format string, args ...any) {
 // adviceForAuthor matches the options of the export in a crate's list of omissions, which a reader cannot use.
 var adviceForAuthor = lazyregexp.New(` \(add with --[^)]*\)`)
 
-// routineOmission matches the omissions that no job needs, and the one that the plan states as the software.
-var routineOmission = lazyregexp.New(`^(\d+ files? of the project that no job has read|saved standard output|the dependencies of )`)
+// routineOmission matches the omissions that no job needs, and those that the plan states as the software.
+var routineOmission = lazyregexp.New(`^(\d+ files? of the project that no job has read|saved standard output|` +
+	`the dependencies of |packages, which readers download )`)
 
 func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	const most = 100

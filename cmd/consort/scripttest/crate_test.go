@@ -165,7 +165,7 @@ func filesThatAreNeverRead(u *user) {
 	u.ok(in + `mkdir a; echo 1 >flag; echo private >a/flag; : >ask-bob-about-job; echo 'pin 1234' >optional
 		echo 'cat opt* >/dev/null; ls flag >fig; true' >plot.sh; consort run plot.sh`)
 
-	u.want(1, in+crateOf+"fig", "cannot tell whether", "ask-bob-about-job", "not confirmed")
+	u.ok(in+crateOf+"fig", "cannot tell whether", "ask-bob-about-job")
 	u.want(1, in+crateOf+"fig --yes; "+runCrate, "fig: different", "which the crate leaves out")
 	u.ok(in+crateOf+"fig --with flag --without 'ask*' --without optional; "+runCrate, "Added by --with: flag\n", "fig: identical")
 	wantNotInCrate(u, "ask-bob", "a/flag", checksum("pin 1234\n"))

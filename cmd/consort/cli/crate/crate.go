@@ -10,6 +10,7 @@
 //	locate.go, expired.go            look for entries on this machine
 //	project.go, records.go           hide what they can of the files that are left out
 //	report.go, review.go             tell the author, before and after writing
+//	outdated.go, othertargets.go     warn of old results, and of what else make has built
 //	write.go, table.go               write the zip file
 package crate
 
@@ -91,6 +92,9 @@ func (e *Export) Prepare(ctx context.Context, targets []Target, use func() error
 			e.runs[step.ID] = append(e.runs[step.ID], step)
 		}
 	}
+	if e.OnlyRead {
+		e.reportOutdated(ctx, targets)
+	}
 	return e.prepareFrom(ctx, userapi.StudyQuery{IDs: e.asked, Secrets: true}, targets, use)
 }
 
@@ -129,6 +133,7 @@ func (e *Export) prepareFiles(ctx context.Context, use func() error) error {
 		e.listCodes,
 		func() error { return e.recoverExpired(ctx) },
 		e.announce,
+		func() error { return e.reportOtherTargets(ctx) },
 	} {
 		if err := step(); err != nil {
 			return err

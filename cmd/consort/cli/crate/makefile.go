@@ -11,6 +11,7 @@ import (
 type makefile struct {
 	variables map[string]string
 	rules     []makeRule
+	built     set // the files that make is known to have written
 }
 
 type makeRule struct{ targets, prerequisites []string }
@@ -97,16 +98,19 @@ func stemOf(pattern, name string) (stem string, matches bool) {
 }
 
 // needs returns the direct and indirect prerequisites of some files, if make runs in dir. It leaves out those with a
-// "%", because their rule may not be the one that make has chosen.
+// "%" that were not built, because their rule may not be the one that make has chosen.
 func (m *makefile) needs(dir string, files []string) set {
 	needed := set{}
 	for i := 0; i < len(files); i++ {
 		for _, rule := range m.rules {
-			if !rule.makes(dir, files[i]) {
+			stem, makes := rule.stemFor(dir, files[i])
+			if !makes {
 				continue
 			}
 			for _, name := range rule.prerequisites {
-				if name = path.Join(dir, name); !needed[name] && !strings.Contains(name, "%") {
+				isPattern := strings.Contains(name, "%")
+				name = path.Join(dir, strings.Replace(name, "%", stem, 1))
+				if !needed[name] && (!isPattern || m.built[name]) {
 					needed[name] = true
 					files = append(files, name)
 				}
@@ -116,11 +120,11 @@ func (m *makefile) needs(dir string, files []string) set {
 	return needed
 }
 
-func (r makeRule) makes(dir, file string) bool {
+func (r makeRule) stemFor(dir, file string) (stem string, makes bool) {
 	for _, target := range r.targets {
-		if _, matches := stemOf(path.Join(dir, target), file); matches {
-			return true
+		if stem, matches := stemOf(path.Join(dir, target), file); matches {
+			return stem, true
 		}
 	}
-	return false
+	return "", false
 }

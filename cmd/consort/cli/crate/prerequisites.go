@@ -14,7 +14,7 @@ import (
 )
 
 // Make fails without a prerequisite, even if nothing reads that file. So a crate has the prerequisites of the files that
-// a job has written. Those of other targets, such as a manuscript, stay private.
+// a job has written. Those of the targets that it has not built stay private.
 
 func (e *Export) markPrerequisites(ctx context.Context) error {
 	isPublished := set{} // see sharePublished
@@ -25,7 +25,7 @@ func (e *Export) markPrerequisites(ctx context.Context) error {
 	}
 
 	for _, p := range e.projects {
-		needed, err := e.prerequisitesOf(ctx, p)
+		needed, err := e.prerequisitesOf(ctx, p, p.written)
 		if err != nil {
 			return err
 		}
@@ -41,7 +41,7 @@ func (e *Export) markPrerequisites(ctx context.Context) error {
 // inJob returns the path of a file from the working directory of its script.
 func (f *entry) inJob() string { return script.ResultPath(f.project.script.Directory, f.stored) }
 
-func (e *Export) prerequisitesOf(ctx context.Context, p *sentProject) (set, error) {
+func (e *Export) prerequisitesOf(ctx context.Context, p *sentProject, targets set) (set, error) {
 	included := ""
 	texts := map[string]string{".": ""} // by the directory in which make has run
 	for _, stored := range slices.Sorted(maps.Keys(p.files)) {
@@ -66,7 +66,9 @@ func (e *Export) prerequisitesOf(ctx context.Context, p *sentProject) (set, erro
 
 	needed := set{}
 	for dir, text := range texts {
-		maps.Copy(needed, parseMakefile(included+text).needs(dir, p.written.sorted()))
+		m := parseMakefile(included + text)
+		m.built = p.written
+		maps.Copy(needed, m.needs(dir, targets.sorted()))
 	}
 	return needed, nil
 }

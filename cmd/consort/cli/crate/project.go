@@ -160,6 +160,21 @@ func (f *entry) marksPackage() bool {
 	return isInDoubt && f.Size == 0 && path.Base(f.stored) == "__init__.py"
 }
 
+// usualEmptyFiles are names that tools choose.
+var usualEmptyFiles = []string{
+	".gitkeep", ".keep", ".gitignore", ".gitattributes", ".gitmodules", ".nojekyll", ".placeholder", "py.typed",
+	"__init__.py", "conftest.py", "nohup.out", "requirements.txt", "README", "README.md",
+}
+
+// mayHavePrivateName reports whether the name of an empty file can tell readers something that the crate does not show
+// anyway.
+func (f *entry) mayHavePrivateName() bool {
+	if f.isProduced || f.project.written[f.inJob()] {
+		return false
+	}
+	return !slices.Contains(usualEmptyFiles, path.Base(f.stored))
+}
+
 // findDirectories notes the directories that the crate shows, and leaves out the markers of unused Python packages.
 func (e *Export) findDirectories(p *sentProject) {
 	for _, f := range p.files {

@@ -29,6 +29,8 @@ type ProjectReport struct {
 	Copies       []string `json:"copies,omitempty"`            // what is excluded, but in the crate in another place
 	Staying      []string `json:"staying,omitempty"`           // gone from their paths, so that --without may have missed them
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
+
+	EmptyToShow []string `json:"-"` // those of Empty that are worth a message
 }
 
 // announce says what the crate will have, and sets chosen, Size and Report.
@@ -135,8 +137,10 @@ func (e *Export) reportUnread() {
 	isUnread := e.onlyFor(unread)
 	contents := e.contents()
 	isCopied := func(f *entry) bool { return contents[f.SHA256] && script.IsDistinctive(f.Size) }
-	sayNames(e.Notef, "No job has read these files, but the crate contains identical files as other inputs or results",
-		e.namesWhere(func(f *entry) bool { return isUnread(f) && isCopied(f) }))
+	if e.DryRun { // reportExcluded warns of the copies of excluded files
+		sayNames(e.Notef, "No job has read these files, but the crate contains identical files as other inputs or results",
+			e.namesWhere(func(f *entry) bool { return isUnread(f) && isCopied(f) }))
+	}
 	e.Report.Unread = e.reportPrivate(e.Notef, unread, e.namesWhere(func(f *entry) bool { return isUnread(f) && !isCopied(f) }))
 
 	isLeftOut := e.onlyFor(privateReasons...)
@@ -199,7 +203,9 @@ func (e *Export) reportIncluded() {
 		e.Report.Unknown = e.namesWhere(func(en *entry) bool {
 			return mayBeRead(en) && en.Size > 0 || e.isInRowDir(en) && !en.isPrivate() && !en.isAdded
 		})
-		e.Report.Empty = e.namesWhere(func(f *entry) bool { return mayBeRead(f) && f.Size == 0 && !f.marksPackage() })
+		isEmpty := func(f *entry) bool { return mayBeRead(f) && f.Size == 0 && !f.marksPackage() }
+		e.Report.Empty = e.namesWhere(isEmpty)
+		e.Report.EmptyToShow = e.namesWhere(func(f *entry) bool { return isEmpty(f) && (e.DryRun || f.mayHavePrivateName()) })
 		e.Report.Missing = e.namesWhere(func(en *entry) bool {
 			return en.goesIn() && en.Kind == rocrate.OfResult && en.isMoved && !mayBeMissed(en)
 		})

@@ -197,7 +197,7 @@ func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.
 
 	f.Word = wordOf[result.Verdict]
 	f.Reason = cmp.Or(result.Reason, "only timestamps or formatting differ")
-	f.isCompiled = isCompiled(a) && isCompiled(b)
+	f.isCompiled = IsCompiled(a) && IsCompiled(b)
 	f.Relative = result.Relative
 	f.gap = result.Largest
 	if f.gap.Exceeds(samedata.Gap{}) {
