@@ -60,7 +60,11 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 
 	isSilent := r.logTail.String() == "" && r.asked.Sweep == ""
 	lacking := joblog.Lacking(log, dir, origin.Sent, origin.HasDelivered)
+	deleted := slices.DeleteFunc(joblog.Complaints(log, dir), func(p string) bool { return !origin.IsDeletedOutput(p) })
 	switch {
+	case len(deleted) > 0:
+		r.insist(`The job did not get %s, which an earlier job wrote and which was deleted since. "consort status" `+
+			"shows the command that writes it again.", project.Some(deleted))
 	case lacking != nil:
 		r.insist("The job did not get %s. Add %s%s", project.Some(lacking), withOptions(lacking), orInFile(lacking))
 	case isGitLeftOut && joblog.LacksGit(log):

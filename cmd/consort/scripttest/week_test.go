@@ -85,6 +85,16 @@ func TestScriptHearsOfTheDataThatItNames(t *testing.T) {
 	u.ok("consort run count.sh", "!"+said)
 	u.ok("consort run --with data count.sh; consort run count.sh", said)
 	u.want(2, "consort run sh -c 'echo syntax error >&2; exit 2'", "!--with")
+
+	u.ok("consort run sh -c 'echo 1 >a'; consort run sh -c 'cat a >b'; rm a")
+	u.want(1, "consort run sh -c 'cat a >b'", "The job did not get a, which an earlier job wrote")
+	u.ok("consort status", "consort run sh -c 'echo 1 >a'")
+}
+
+func TestCrateOfUnbuiltEdit(t *testing.T) {
+	u := atDev(t)
+	u.ok(`echo 1 | tee i p; printf 'o: i\n\tcat i p >o\n' >Makefile; consort run make; echo 2 >p; consort run make`)
+	u.ok("consort crate o", "consort status")
 }
 
 func TestOptionsOfProject(t *testing.T) {

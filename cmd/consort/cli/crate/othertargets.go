@@ -72,7 +72,7 @@ func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted
 	}
 	names := set{}
 	for name, en := range others {
-		if !needed[name] && !e.isCompiled(en) {
+		if !needed[name] && !e.isCompiled(en) && !project.IsCode(name, false) { // generated code is no target of its own
 			names[en.shown()] = true
 		}
 	}

@@ -61,7 +61,11 @@ func Lacking(log string, dir project.Dir, sent map[string]string, isOutput func(
 		}
 	}
 
-	for _, p := range mentionedPaths(log, dir) {
+	var existing []string
+	for _, p := range Complaints(log, dir) {
+		existing = append(existing, dir.Glob(p)...)
+	}
+	for _, p := range existing {
 		_, isSent := sent[p]
 		if isSent || project.IsAncestor(p) || !dir.IsInProject(p) || isOutput(p) {
 			continue
@@ -77,8 +81,8 @@ func Lacking(log string, dir project.Dir, sent map[string]string, isOutput func(
 	return slices.Compact(lacking)
 }
 
-// mentionedPaths returns the existing relative paths in the lines that complain of a file.
-func mentionedPaths(log string, dir project.Dir) (paths []string) {
+// Complaints returns the words that can be relative paths or patterns, from the lines that complain of a file.
+func Complaints(log string, dir project.Dir) (paths []string) {
 	for line := range strings.Lines(log) {
 		if !missesFile.MatchString(line) {
 			continue
@@ -87,9 +91,10 @@ func mentionedPaths(log string, dir project.Dir) (paths []string) {
 		for _, word := range words {
 			word = strings.TrimRight(strings.Trim(word, `'"‘’`), ".:, ")
 			if strings.Trim(word, "*?") != "" && !filepath.IsAbs(word) && !path.IsAbs(word) {
-				paths = append(paths, dir.Glob(dir.Relative(word))...)
+				paths = append(paths, dir.Relative(word))
 			}
 		}
 	}
-	return paths
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }

@@ -48,8 +48,8 @@ var givenToVariations = news.Topic{
 func (s *Script) ReportProducts() {
 	notes := news.Notes{}
 	for _, p := range s.files.Paths(func(_ string, f selection.File) bool { return f.Reason == selection.Produced }) {
-		isOfOtherScript := s.Origin.Main != "" && s.Origin.Products.Files[s.local(p)].Main != ""
-		if s.files.IsVariation() && !isOfOtherScript {
+		mayBeOfTrial := s.Origin.Products.Files[s.local(p)].Main == "" && s.Origin.Main == ""
+		if s.files.IsVariation() && mayBeOfTrial {
 			notes.Add(givenToVariations, p)
 		} else {
 			notes.Add(news.Detail("Also included, because earlier jobs have produced these files"), p)

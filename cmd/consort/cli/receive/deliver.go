@@ -171,6 +171,12 @@ func (o *Origin) isOfEarlierJob(local string) bool {
 	return o.Record.HasOutputsAt(delivery.WithoutLinks(local))
 }
 
+// IsDeletedOutput reports whether an earlier job has delivered a path that is gone.
+func (o *Origin) IsDeletedOutput(p string) bool {
+	made, _ := o.Record.At(delivery.WithoutLinks(o.Local(p)))
+	return made.SHA256 != "" && delivery.IsGone(o.Local(p))
+}
+
 // HasDelivered reports whether this job has delivered a path.
 func (o *Origin) HasDelivered(p string) bool {
 	_, isOutput := o.Step.Outputs[delivery.WithoutLinks(o.Local(p))]

@@ -18,6 +18,9 @@ func (p *Project) HasOldSource(ctx context.Context, disk *history.Disk, path, id
 	i := slices.IndexFunc(p.tasks, func(t *task) bool {
 		return t.done != nil && (slices.Contains(t.files, path) || path == "" && t.done.ID == id)
 	})
+	if i >= 0 && p.unbuiltEdits(ctx, p.tasks[i]) != nil {
+		return true
+	}
 	if i < 0 || p.changedSource(ctx, p.tasks[i].done) == "" {
 		return false
 	}

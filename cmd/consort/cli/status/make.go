@@ -74,12 +74,19 @@ func (p *Project) origin(reader *history.Step, path string, in history.Input) *h
 
 // warnOfUnbuiltEdits names the sources that make has accepted although no run has read them since their edit.
 func (p *Project) warnOfUnbuiltEdits(ctx context.Context, t *task) {
+	if unbuilt := p.unbuiltEdits(ctx, t); unbuilt != nil {
+		p.notef("%s has built nothing from your edit of %s, although an earlier run read the old content. Check the "+
+			"prerequisites in the Makefile, touch the edited file, and run the command again. If the edit is harmless, run "+
+			`"consort status --accept %s".`, title(t.done), p.some(unbuilt), p.shown(unbuilt[0]))
+	}
+}
+
+func (p *Project) unbuiltEdits(ctx context.Context, t *task) (unbuilt []string) {
 	if t.done == nil || !t.done.IsMake() {
-		return
+		return nil
 	}
 	kept := slices.DeleteFunc(slices.Clone(t.steps), func(s *history.Step) bool { return !p.isKeptAsBuilt(s) })
 
-	var unbuilt []string
 	for _, in := range t.inputs {
 		lacksEdit := func(s *history.Step) bool {
 			old := p.record.LoadInputs(s).Files[in.path]
@@ -89,11 +96,7 @@ func (p *Project) warnOfUnbuiltEdits(ctx context.Context, t *task) {
 			unbuilt = append(unbuilt, in.path)
 		}
 	}
-	if unbuilt != nil {
-		p.notef("%s has built nothing from your edit of %s, although an earlier run read the old content. Check the "+
-			"prerequisites in the Makefile, touch the edited file, and run the command again. If the edit is harmless, run "+
-			`"consort status --accept %s".`, title(t.done), p.some(unbuilt), p.shown(unbuilt[0]))
-	}
+	return unbuilt
 }
 
 // isKeptAsBuilt reports whether make has kept files of a run, and none of them was built again without Consort.
