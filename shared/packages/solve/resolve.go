@@ -1,11 +1,9 @@
 package solve
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -77,67 +75,6 @@ func (r *resolution) options() (options []string) {
 		options = append(options, onlyBinary+failure.name)
 	}
 	return options
-}
-
-// constraints keeps the version of each conda package that the list names, and of the others for which stays is true.
-func (r *resolution) constraints(pins []pin, stays func(provision) bool) (lines []string) {
-	for _, c := range r.list.Constraints {
-		lines = append(lines, c.Text)
-	}
-	for _, pin := range pins {
-		lines = append(lines, pin.name+"=="+pin.version)
-	}
-	for name, p := range r.inConda {
-		if isNamed(r.list.Conda, p.conda) || isNamed(r.list.Conda, name) || stays(p) {
-			lines = append(lines, name+" @ "+fileURL(p.stub))
-		}
-	}
-	return lines
-}
-
-func (r *resolution) solve(ctx context.Context, pins []pin) ([]choice, error) {
-	if slices.Contains(r.list.OnlyWheels, wanted.AllPackages) {
-		if chosen, err := r.solveWith(ctx, pins, []string{onlyBinary + wanted.AllPackages}); !isConflict(err) {
-			return chosen, err
-		}
-	}
-	return r.solveWith(ctx, pins, r.options())
-}
-
-// solveWith asks uv twice: which of conda's versions cannot stay, and which files are needed besides those that stay.
-func (r *resolution) solveWith(ctx context.Context, pins []pin, options []string) ([]choice, error) {
-	versions, first := r.preferringConda(ctx, r.target, pins, options)
-	if first != nil && !isConflict(first) {
-		return nil, first
-	}
-
-	constraints := r.constraints(pins, func(p provision) bool { return cmp.Or(versions[p.Name], p.Version) == p.Version })
-	chosen, err := r.solveWheels(ctx, &r.draft.Environment, r.lines, constraints, options...)
-	if err != nil {
-		return nil, cmp.Or(first, err)
-	}
-	return chosen, nil
-}
-
-// preferringConda returns the versions that an installation on top of the conda packages would have.
-func (r *resolution) preferringConda(ctx context.Context, t python, pins []pin, options []string) (map[string]string, error) {
-	var installed []byte
-	for name, p := range r.inConda {
-		installed = fmt.Appendf(installed, "%s==%s\n", name, p.Version)
-	}
-	file := filepath.Join(r.dir, "installed.txt") // uv prefers the versions in its output file
-	if err := os.WriteFile(file, installed, 0o600); err != nil {
-		return nil, err
-	}
-
-	options = slices.Concat(options, []string{"--output-file", file, "--no-annotate", "--find-links", fileURL(r.dir)})
-	out, err := r.compile(ctx, t, r.lines, r.constraints(pins, func(provision) bool { return false }), options...)
-	versions := map[string]string{}
-	for _, word := range strings.Fields(string(out)) {
-		name, version, _ := strings.Cut(word, "==")
-		versions[name] = version
-	}
-	return versions, err
 }
 
 // get brings the packages that conda does not install into the cache, as wheels.
@@ -212,4 +149,33 @@ func (r *resolution) report(c choice) {
 		r.draft.notef("Note: the wheel of %s %s replaces version %s, which conda installs as a dependency.",
 			c.Name, c.Version, p.Version)
 	}
+}
+
+// errUnlisted can mean that a list has the hashes for only one Python.
+var errUnlisted = errors.New("which is not listed with --hash")
+
+// getWheel brings a package of an index into the cache. A source archive is replaced by its wheel.
+func (p *Project) getWheel(ctx context.Context, e *packages.Environment, c *choice) (err error) {
+	if repository.MatchString(c.url) {
+		c.Package, err = p.wheelOf(ctx, e, wanted.Requirement{Source: c.url, Where: "the dependency " + c.Name})
+		return err
+	}
+	if err := p.download(ctx, c); err != nil {
+		return err
+	}
+	where := "a dependency"
+	var hashes []string // a package can have a line for each Python
+	for _, r := range p.list.Pip {
+		if c.Is(packages.NameIn(r.Text)) {
+			where = r.Where
+			hashes = append(hashes, r.Hashes...)
+		}
+	}
+	if hashes != nil && !slices.Contains(hashes, c.SHA256) {
+		return fmt.Errorf("%s: %s has the SHA-256 %s, %w", where, c.File, c.SHA256, errUnlisted)
+	}
+	if c.Package, err = p.asWheel(ctx, e, c.Package); err != nil {
+		return fmt.Errorf("%s: %w", where, err)
+	}
+	return nil
 }

@@ -5,7 +5,7 @@
 //   - shared.go: the locks of scripts, in the cache; extra.go: packages on top of such a lock
 //   - environment.go: which Python; resolve.go: which wheels
 //   - editable.go, layout.go, setupfiles.go: packages whose modules come from the job's copy
-//   - conda.go, wheels.go: the two solvers; inspect.go: what a package contains; network.go: unreachable servers
+//   - conda.go, wheels.go, compile.go: the two solvers; inspect.go: what a package contains; network.go: unreachable servers
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
 //   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go: the programs
 package solve
