@@ -380,6 +380,10 @@ type Site struct {
 	// Owner is the user whose personal site it is.
 	Owner string `json:"owner,omitempty"`
 
+	// Platform and Glibc describe the nodes of a site that installs packages, such as linux-64 and 2.34.
+	Platform string `json:"platform,omitempty"`
+	Glibc    string `json:"glibc,omitempty"`
+
 	// Queues say whether jobs start. They are absent if the site is offline or has an older agent.
 	Queues []QueueStatus `json:"queues,omitempty"`
 }

@@ -249,6 +249,9 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 				ids.ShortSite(s.Site))
 		}
 	}
+	if r.script.IsLockedForNewerSites(r.project.Bundle.Definition.Lock) {
+		lines = append(lines, "To choose packages that fit the oldest of your sites, add --update-packages.")
+	}
 	text := strings.Join(append(lines, answers.Advice...), "\n")
 	isBuiltForOthers := func(s userapi.SiteAnswer) bool { return strings.HasPrefix(s.Needs, siteapi.FeaturePlatform("")) }
 	if slices.ContainsFunc(answers.Sites, isBuiltForOthers) || r.isSbatch {

@@ -38,8 +38,11 @@ func (r *scriptRun) addSiteFlags() {
 // ownSites returns the personal sites of the caller, and all sites.
 func ownSites(ctx context.Context, c *userapi.Client) (own, all []userapi.Site, _ error) {
 	list, err := c.Sites(ctx)
-	if err != nil || !slices.ContainsFunc(list.Sites, func(s userapi.Site) bool { return s.Owner != "" }) {
+	if err != nil {
 		return nil, nil, err
+	}
+	if !slices.ContainsFunc(list.Sites, func(s userapi.Site) bool { return s.Owner != "" }) {
+		return nil, list.Sites, nil
 	}
 	me, err := c.Account(ctx, "") // an operator sees those of others
 	return slices.DeleteFunc(slices.Clone(list.Sites), func(s userapi.Site) bool { return s.Owner != me.Name }), list.Sites, err
@@ -55,6 +58,8 @@ func (r *scriptRun) findOwnSites(ctx context.Context) error {
 			r.job.Settings.Sites[i] = site.Name
 		}
 	}
+	isOthers := func(s userapi.Site) bool { return s.Owner != "" && ownscript.FindSite(a.Sites, s.Name) == nil }
+	r.asked.AllSites = slices.DeleteFunc(all, isOthers)
 	a.Wanted = r.job.Settings.Sites
 	a.Ask = func(q siteapi.FileQuestion) (*siteapi.FileAnswer, error) { return r.askSite(ctx, q) }
 	return err

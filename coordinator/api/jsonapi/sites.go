@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/shared/ids"
+	"consort/shared/packages"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -66,6 +67,10 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 		Name: r.Name, Title: r.Title, Added: state.Time(r.AddedUs), Batch: now.Batch, Version: now.Version,
 		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
 		Owner: r.Owner, Queues: now.Queues(),
+	}
+	if poll := h.Sites.LastPoll(r.Name); poll != nil && poll.Packages != nil && packages.ValidGlibc(poll.Packages.Glibc) {
+		site.Platform = usertext.Clip(poll.Packages.Platform, maxProblem)
+		site.Glibc = poll.Packages.Glibc
 	}
 	if site.State = sites.StateWord(r, now); site.State == "online" {
 		site.Problem = usertext.Clip(now.Problem, maxProblem)

@@ -18,13 +18,16 @@ import (
 
 // create runs "micromamba create", and returns the packages in the order of their installation.
 func (p *Project) create(ctx context.Context, env []string, args ...string) ([]choice, error) {
-	program, err := micromamba()
+	program, err := p.micromamba(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var answer struct {
 		Actions struct {
-			Link []struct{ Name, Version, Build, Channel, Subdir, Fn, URL, SHA256 string }
+			Link []struct {
+				Name, Version, Build, Channel, Subdir, Fn, URL, SHA256 string
+				Depends                                                []string
+			}
 		}
 		Log []struct{ Level, Message string } `json:"log_history"`
 	}
@@ -48,6 +51,7 @@ func (p *Project) create(ctx context.Context, env []string, args ...string) ([]c
 
 	var all []choice
 	for _, l := range answer.Actions.Link {
+		p.noteGlibc(l.Fn, l.Depends)
 		all = append(all, choice{url: l.URL, Package: packages.Package{
 			Kind: packages.Conda, Name: l.Name, Version: l.Version, Build: l.Build, File: l.Fn, SHA256: l.SHA256,
 			Channel: p.withoutVariable(channelName(strings.TrimSuffix(l.Channel, "/"+l.Subdir))),
@@ -99,7 +103,7 @@ func (p *Project) solveConda(
 		pinned = append(pinned, strings.TrimSuffix(pin.name+"=="+pin.version+"="+pin.build, "="))
 	}
 	env := []string{
-		"CONDA_OVERRIDE_GLIBC=" + e.Glibc, "CONDA_OVERRIDE_CUDA=" + p.Bundle.Definition.Packages.CUDA,
+		"CONDA_OVERRIDE_GLIBC=" + e.Glibc, "CONDA_OVERRIDE_CUDA=" + p.cudaFor(e),
 		"CONDA_OVERRIDE_ARCHSPEC=" + packages.Machines[e.Platform], "CONDA_OVERRIDE_LINUX=4.18",
 	}
 	if len(pinned) > 0 {
@@ -221,7 +225,7 @@ func (p *Project) downloadConda(ctx context.Context, platform string, all []choi
 		return nil
 	}
 
-	p.notef("Downloading %d of %d conda packages.", len(remote), len(all))
+	p.progressf("Downloading %d of %d conda packages.", len(remote), len(all))
 	dir, err := p.scratch()
 	if err != nil {
 		return err

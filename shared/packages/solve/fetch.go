@@ -1,7 +1,6 @@
 package solve
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,8 +38,11 @@ func (p *Project) Fetch(ctx context.Context, needed []packages.Package, last fun
 			}
 			continue
 		}
-		if err := errors.Join(problems...); errors.Is(err, ErrNoMicromamba) || ctx.Err() != nil {
-			return cmp.Or(ctx.Err(), ErrNoMicromamba)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if i := slices.IndexFunc(problems, func(err error) bool { return errors.Is(err, ErrNoMicromamba) }); i >= 0 {
+			return problems[i]
 		}
 		advice := p.advice(fmt.Sprintf("run: consort definition lock %s --update %s", p.Dir, pkg.Name), "add --update-packages")
 		return errors.Join(append(problems, fmt.Errorf("cannot download %s (from %s) with the checksum recorded "+

@@ -57,13 +57,7 @@ func (t python) String() string {
 
 // platform returns the nearest older platform that uv knows.
 func (t python) platform() string {
-	glibc := min(t.glibc, 40)
-	if glibc < 28 {
-		glibc = 17
-	} else if glibc < 31 {
-		glibc = 28
-	}
-	return fmt.Sprintf("%s-manylinux_2_%d", t.machine, glibc)
+	return fmt.Sprintf("%s-manylinux_2_%d", t.machine, knownToUV(t.glibc))
 }
 
 // wheelName has name, version, and the tags for Python, ABI and platform.

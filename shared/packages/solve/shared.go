@@ -38,15 +38,45 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	}
 	defer turn.Close()
 
-	if !p.useEarlier(ctx) {
-		if err := p.useShared(ctx, path); err != nil {
-			return err
-		}
-		if err := p.addExtra(ctx); err != nil {
-			return err
-		}
+	if p.useEarlier(ctx) {
+		return p.setImportPaths(ctx)
+	}
+
+	ownPath := p.pathForMachine(path)
+	if err := p.useShared(ctx, ownPath); err != nil {
+		return err
+	}
+	if err := p.noteUse(ownPath); err != nil {
+		return err
+	}
+	if p.CUDA != "" {
+		p.warnIfNoCUDA(ownPath != path)
+	}
+	if err := p.addExtra(ctx); err != nil {
+		return err
 	}
 	return p.setImportPaths(ctx)
+}
+
+// cpuMark ends the name of an empty file next to a lock that only jobs without GPUs use. Earlier releases gave their
+// locks to all jobs.
+const cpuMark = ".cpu"
+
+const cudaEnding = "-cuda.lock"
+
+// pathForMachine returns the place of the lock for this job. Jobs with GPUs have a lock of their own, but keep an older
+// one until the user asks for an update. They then leave it to the other jobs.
+func (p *Project) pathForMachine(shared string) string {
+	withCUDA := strings.TrimSuffix(shared, ".lock") + cudaEnding
+	isOlder := func(path string) bool { return readReleased(path) != nil && !exists(path+cpuMark) }
+	hasOlder := slices.ContainsFunc(append(p.releasedPaths(), shared), isOlder)
+	if p.CUDA != "" && (exists(withCUDA) || p.update != nil || !hasOlder) {
+		return withCUDA
+	}
+	if p.CUDA == "" && !hasOlder && !exists(shared+cpuMark) {
+		_ = os.WriteFile(shared+cpuMark, nil, 0o600) // otherwise a job with GPUs gets a warning
+	}
+	return shared
 }
 
 func (p *Project) cachedLock(key any) string {
@@ -118,7 +148,7 @@ func (p *Project) waitForTurn(ctx context.Context, path string) (*os.File, error
 		case <-ctx.Done():
 			return nil, errors.Join(ctx.Err(), f.Close())
 		case <-long:
-			p.Note("Waiting for another command that is resolving the same dependencies.")
+			p.progressf("Waiting for another command that is resolving the same dependencies.")
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -188,6 +218,9 @@ func (p *Project) useUnchanged(ctx context.Context, lock *packages.Lock) bool {
 func (p *Project) useShared(ctx context.Context, path string) error {
 	released := p.releasedPaths()
 	shared := readLock(path)
+	if strings.HasSuffix(path, cudaEnding) {
+		return p.useOrRenew(ctx, shared, path)
+	}
 	if p.keepsOwnVersions(ctx, readReleased(released[0]), shared) {
 		p.Note("This command keeps its earlier lock file, which differs from the lock file of the project's other " +
 			"steps. To give all steps the same package versions, add --update-packages once.")
@@ -201,17 +234,7 @@ func (p *Project) useShared(ctx context.Context, path string) error {
 		}
 	}
 
-	if err := p.useLock(shared); err != nil {
-		return err
-	}
-	if p.update == nil {
-		if isCurrent, err := p.isCurrent(ctx); err != nil || isCurrent {
-			return err
-		}
-		return p.renew(ctx, path)
-	}
-
-	if err := p.renew(ctx, path); err != nil {
+	if err := p.useOrRenew(ctx, shared, path); err != nil || p.update == nil {
 		return err
 	}
 	for _, file := range released {
@@ -223,6 +246,26 @@ func (p *Project) useShared(ctx context.Context, path string) error {
 		}
 	}
 	return nil
+}
+
+// useOrRenew takes the lock that is at path. If that lock is nil or outdated, it makes one with the same versions.
+func (p *Project) useOrRenew(ctx context.Context, lock *packages.Lock, path string) error {
+	if lock == nil {
+		if err := p.useLock(p.previousLock()); err != nil {
+			return err
+		}
+		return p.renew(ctx, path)
+	}
+
+	if err := p.useLock(lock); err != nil {
+		return err
+	}
+	if p.update == nil {
+		if isCurrent, err := p.isCurrent(ctx); err != nil || isCurrent {
+			return err
+		}
+	}
+	return p.renew(ctx, path)
 }
 
 // keepsOwnVersions is for a list that an earlier release has locked twice, with different results.
@@ -281,5 +324,6 @@ func (p *Project) renew(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
+	p.keepsOnlyVersions = false
 	return p.useLock(lock)
 }

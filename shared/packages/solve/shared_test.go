@@ -66,6 +66,7 @@ func (a *author) releasedLock(p *Project, version string) []byte {
 func TestStoredLocksStay(t *testing.T) {
 	t.Setenv("PATH", "")
 	t.Setenv("MAMBA_EXE", "")
+	t.Setenv(mirrorVariable, "file:///nowhere")
 	a := &author{T: t, dir: t.TempDir(), cache: t.TempDir()}
 	a.write(a.dir+"/env/r.txt", "-f wheels\nemcee")
 	top := a.releasedLock(a.step(".", "env/r.txt"), "1")

@@ -2,12 +2,14 @@
 // solver: micromamba chooses conda packages and uv chooses wheels, with the author's channels, mirrors and logins.
 //
 //   - solve.go: when a lock is renewed; keep.go: which versions stay
-//   - shared.go: the locks of scripts, in the cache; extra.go: packages on top of such a lock
+//   - shared.go: the locks of scripts, in the cache; previous.go: their versions after an edit
+//   - machine.go: their C library and CUDA; extra.go: packages on top of such a lock
 //   - environment.go: which Python; resolve.go: which wheels
 //   - editable.go, layout.go, setupfiles.go: packages whose modules come from the job's copy
 //   - conda.go, wheels.go, compile.go: the two solvers; inspect.go: what a package contains; network.go: unreachable servers
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
-//   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go: the programs
+//   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go, micromamba.go:
+//     the programs
 package solve
 
 import (
@@ -20,6 +22,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/shared/atomicfile"
 	"consort/shared/config"
@@ -34,11 +37,15 @@ type Project struct {
 	Bundle *definition.Bundle // Lock replaces it
 	Cache  string             // a folder that all projects share; empty: Lock chooses one in the user's cache
 	Note   func(text string)  // gets sentences for the author
+	// Progress gets what the solvers are doing, and Warn what the user must hear. If one is nil, Note gets its sentences.
+	Progress, Warn func(text string)
 
 	// For LockInCache. All may be empty.
 	Root       string                // the top of the project that contains Dir
 	Python     string                // the version or specifier that the project states, such as "3.12" or ">=3.10"
 	Lists      map[string][]byte     // lists that are only in memory, by their paths from Dir
+	Glibc      string                // the oldest C library of the sites; a new lock states only what its files need
+	CUDA       string                // of the drivers, if the job has GPUs
 	Extra      []string              // packages to add to the list's lock, by names that conda and pip share
 	Earlier    *definition.Bundle    // its lock is used as it is while it fits the list
 	IsEditable func(dir string) bool // reports whether jobs receive a folder, given by its absolute path
@@ -51,11 +58,13 @@ type Project struct {
 	// ImportPaths is set by LockInCache. It lists the folders from which jobs import the editable packages, relative to Dir.
 	ImportPaths []string
 
-	editables map[string]*editable // by Requirement.Source; an entry is nil until its first use
-	list      *wanted.List
-	update    *Update
-	paths     map[string]string // of files outside the cache, by SHA-256
-	tools     *tools
+	editables         map[string]*editable // by Requirement.Source; an entry is nil until its first use
+	list              *wanted.List
+	update            *Update
+	paths             map[string]string // of files outside the cache, by SHA-256
+	tools             *tools
+	glibcOf           map[string]int // what conda packages need, by their file names
+	keepsOnlyVersions bool           // of the locked packages, and not their builds
 }
 
 // Update lets packages leave their locked versions.
@@ -68,6 +77,17 @@ func (u *Update) frees(p packages.Package) bool {
 }
 
 func (p *Project) notef(format string, args ...any) { p.Note(fmt.Sprintf(format, args...)) }
+
+func (p *Project) progressf(format string, args ...any) { p.tell(p.Progress, format, args...) }
+
+func (p *Project) warnf(format string, args ...any) { p.tell(p.Warn, format, args...) }
+
+func (p *Project) tell(to func(string), format string, args ...any) {
+	if to == nil {
+		to = p.Note
+	}
+	to(fmt.Sprintf(format, args...))
+}
 
 // advice returns the words for the author of a definition, or for the user of a script, who never sees the definition.
 func (p *Project) advice(forAuthor, forScript string) string {
@@ -171,15 +191,32 @@ func (p *Project) writeLock(ctx context.Context, path string) (*packages.Lock, e
 		return nil, err
 	}
 
-	for _, e := range lock.Environments {
-		p.notef("Wrote %s for %s.", path, e.Summary())
-	}
-	if old := p.Bundle.Definition.Lock; old != nil {
-		for _, line := range packages.Changes(old, lock) {
-			p.Note("  " + line)
-		}
-	}
+	p.reportLock(path, lock)
 	return lock, nil
+}
+
+func (p *Project) reportLock(path string, lock *packages.Lock) {
+	old := p.Bundle.Definition.Lock
+	if p.Bundle.Definition.Script == nil {
+		for _, e := range lock.Environments {
+			p.notef("Wrote %s for %s.", path, e.Summary())
+		}
+		if old != nil {
+			for _, line := range packages.Changes(old, lock) {
+				p.Note("  " + line)
+			}
+		}
+		return
+	}
+
+	p.progressf("Locked the packages for %s.", lock.Environments[0].Summary())
+	switch changed := changedVersions(old, lock); {
+	case changed == nil:
+	case p.update != nil:
+		p.progressf("Updated: %s.", strings.Join(changed, ", "))
+	default:
+		p.warnf("These versions had to change: %s.", strings.Join(changed, ", "))
+	}
 }
 
 // isCurrent reads the list, and reports whether the lock fits it.
@@ -224,14 +261,17 @@ func (p *Project) newLock(ctx context.Context) (*packages.Lock, error) {
 		platforms = []string{packages.X86}
 	}
 	for _, platform := range platforms {
-		p.notef("Choosing the packages for %s.", platform)
-		e := packages.Environment{Platform: platform, Glibc: cmp.Or(table.Glibc, packages.DefaultGlibc)}
+		p.progressf("Choosing the packages for %s.", platform)
+		e := packages.Environment{Platform: platform, Glibc: cmp.Or(table.Glibc, p.Glibc, packages.DefaultGlibc)}
 		d, err := p.fill(ctx, e)
 		if err != nil {
 			return nil, err
 		}
 		for _, note := range d.notes {
 			p.Note(note)
+		}
+		if p.Bundle.Definition.Script != nil {
+			d.Glibc = p.neededGlibc(&d.Environment)
 		}
 		lock.Environments = append(lock.Environments, d.Environment)
 	}
@@ -246,7 +286,7 @@ func (p *Project) locked(platform string) []packages.Package {
 	}
 	e := cmp.Or(lock.For(platform), &lock.Environments[0])
 	all := slices.DeleteFunc(slices.Clone(e.Packages), p.update.frees)
-	if e.Platform == platform {
+	if e.Platform == platform && !p.keepsOnlyVersions {
 		return all
 	}
 	all = slices.DeleteFunc(all, func(pkg packages.Package) bool {

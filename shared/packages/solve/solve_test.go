@@ -196,8 +196,10 @@ func TestCondaKeepsVersions(t *testing.T) {
 	a.want("from = 'mac.yml'", nil, "base2 plot1")
 	t.Setenv("PATH", "")
 	t.Setenv("MAMBA_EXE", "")
+	t.Setenv(mirrorVariable, "file:///nowhere")
 	a.want("from = 'mac.yml'", nil, "base2 plot1")
-	a.refuses("conda = ['fit']", "brew install micromamba")
+	a.cache = t.TempDir()
+	a.refuses("conda = ['fit']", "Install micromamba by hand")
 }
 
 func testWheelsLeaveCondaAlone(a *author) {

@@ -19,24 +19,6 @@ import (
 	"consort/shared/value"
 )
 
-// installer is the name of the program, and of its package.
-const installer = "micromamba"
-
-// ErrNoMicromamba means that packages cannot be chosen or fetched, because the program is not installed.
-var ErrNoMicromamba = errors.New(`dependencies need the program micromamba on this machine. Install it with "brew ` +
-	`install micromamba" or "conda install -c conda-forge micromamba", or download the single file as described ` +
-	`under "Micromamba Installation" in the Mamba manual. Then add it to your PATH, or set MAMBA_EXE`)
-
-// micromamba returns the path of the program. Its installer defines a shell function and MAMBA_EXE, and may leave PATH.
-func micromamba() (string, error) {
-	for _, name := range []string{installer, os.Getenv("MAMBA_EXE")} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path, nil
-		}
-	}
-	return "", ErrNoMicromamba
-}
-
 // run runs a program in the definition's folder, and returns its standard output. The error has its messages.
 func (p *Project) run(ctx context.Context, env []string, program string, args ...string) ([]byte, error) {
 	var messages bytes.Buffer
@@ -75,7 +57,7 @@ func (p *Project) openTools(ctx context.Context, target python) error {
 	prefix, _ := os.ReadFile(link)
 	t := toolsIn(string(prefix))
 	if t == nil {
-		p.notef("Installing uv and Python %s into %s, to choose and build wheels.", version, p.Cache)
+		p.progressf("Installing uv and Python %s into %s, to choose and build wheels.", version, p.Cache)
 		dir := link + "-" + rand.Text()[:6]
 		args := slices.Concat([]string{"--prefix", dir}, p.channelOptions(), []string{"uv>=0.9", "pip", "python=" + version})
 		if _, err := p.create(ctx, nil, args...); err != nil {

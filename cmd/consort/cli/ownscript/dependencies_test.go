@@ -36,6 +36,7 @@ func readWithLists(t *testing.T, c Command, files ...string) (*Script, *strings.
 	if err := os.CopyFS(top, folder); err != nil {
 		t.Fatal(err)
 	}
+	t.Setenv("CONSORT_MICROMAMBA_MIRROR", "file:///nowhere")
 	for _, name := range []string{"PATH", "MAMBA_EXE", "PIXI_EXE", "VIRTUAL_ENV", "CONDA_PREFIX", "XDG_CACHE_HOME"} {
 		t.Setenv(name, "")
 	}
@@ -110,7 +111,7 @@ func TestCommandWorksWithoutNewList(t *testing.T) {
 	}{
 		{Command{}, "README", "add --packages current"},
 		{Command{}, "Pipfile", "Not used: ../Pipfile"},
-		{Command{}, "requirements.txt", "install micromamba"},
+		{Command{}, "requirements.txt", "Install micromamba by hand"},
 		{Command{}, "pixi.toml", "install pixi"},
 		{Command{}, "pyproject.toml=\n[project", "pyproject.toml:2"},
 		{Command{Words: []string{"uv", "run", "a.py"}}, "pyproject.toml", "../pyproject.toml cannot be used"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript/lists"
@@ -29,15 +30,20 @@ func (e *listError) Error() string {
 
 func (s *Script) warnOfFailure(failed plan, err error) {
 	failure, hasFailed := errors.AsType[*listError](err)
-	switch used := s.dependencies.used.File; {
-	case !hasFailed:
-	case used == "":
-		s.Insistf("Warning: the dependencies in %s cannot be used: %v", failed.File, failure.cause)
-		s.Insistf("The job runs with the software that the site has installed. To skip the dependency list next "+
-			"time, add --packages %s.", NoPackages)
-	default:
-		s.Insistf("Warning: the job gets the dependencies in %s, because %s cannot be used: %v", used, failed.File, failure.cause)
+	if !hasFailed {
+		return
 	}
+
+	cause, _, _ := strings.Cut(failure.cause.Error(), "\n")
+	if used := s.dependencies.used.File; used != "" {
+		s.Insistf("Warning: the job gets the dependencies in %s, because %s cannot be used: %v", used, failed.File, failure.cause)
+		s.Origin.UnusedList = fmt.Sprintf("the job got the dependencies in %s, because %s could not be used: %s", used, failed.File, cause)
+		return
+	}
+	s.Insistf("Warning: the dependencies in %s cannot be used: %v", failed.File, failure.cause)
+	s.Insistf("The job runs with the software that the site has installed. To skip the dependency list next "+
+		"time, add --packages %s.", NoPackages)
+	s.Origin.UnusedList = fmt.Sprintf("the job got the site's software, because %s could not be used: %s", failed.File, cause)
 }
 
 // reportLists says which files a definition has used, and which it has not.

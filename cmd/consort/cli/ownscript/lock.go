@@ -1,14 +1,18 @@
 package ownscript
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
+	"consort/shared/definition"
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
 	"consort/shared/packages/wanted"
@@ -99,12 +103,16 @@ func (s *Script) packagesTable(p plan) table {
 
 func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 	own := &solve.Project{
-		Dir:     s.Origin.Here,
-		Root:    s.local(strings.Repeat("../", s.Origin.ProjectLevels)),
-		Note:    func(text string) { s.Say(news.Aside(text)) },
-		Python:  list.Python,
-		Lists:   list.Exports,
-		Earlier: s.Earlier,
+		Dir:      s.Origin.Here,
+		Root:     s.local(strings.Repeat("../", s.Origin.ProjectLevels)),
+		Note:     func(text string) { s.Say(news.Aside(text)) },
+		Progress: func(text string) { s.Progressf("%s", text) },
+		Warn:     func(text string) { s.Say(news.Topic{Text: text, IsUrgent: true, IsAside: true}) },
+		Glibc:    s.oldestGlibc(),
+		CUDA:     s.cuda(),
+		Python:   list.Python,
+		Lists:    list.Exports,
+		Earlier:  s.Earlier,
 
 		IsEarlierOwn: s.IsEarlierOwn,
 	}
@@ -118,6 +126,32 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 		own.Extra = append(own.Extra, "nbclient", "ipykernel")
 	}
 	return own
+}
+
+// oldestGlibc is "" if no site reports its C library.
+func (s *Script) oldestGlibc() (oldest string) {
+	for _, site := range s.AllSites {
+		fits := site.State != "revoked" && site.Platform == s.dependencies.project.Platform
+		if fits && packages.ValidGlibc(site.Glibc) {
+			oldest = min(cmp.Or(oldest, site.Glibc), site.Glibc)
+		}
+	}
+	return oldest
+}
+
+// IsLockedForNewerSites reports whether a lock needs a newer C library than one of the sites has. lock may be nil.
+func (s *Script) IsLockedForNewerSites(lock *packages.Lock) bool {
+	e := lock.For(s.dependencies.project.Platform)
+	return e != nil && s.oldestGlibc() != "" && s.oldestGlibc() < e.Glibc
+}
+
+// cuda returns the version of CUDA for a job with GPUs, and otherwise "".
+func (s *Script) cuda() string {
+	gpus, _ := strconv.Atoi(s.Resources["gpus"])
+	if gpus == 0 && !s.Rows.Varies(definition.ResourcePrefix+"gpus") {
+		return ""
+	}
+	return cmp.Or(os.Getenv("CONDA_OVERRIDE_CUDA"), "12")
 }
 
 // hasSources reports whether the job receives the Python project in a local directory.

@@ -38,6 +38,7 @@ import (
 	"consort/shared/sbatch"
 	"consort/shared/script"
 	"consort/shared/shellword"
+	"consort/shared/userapi"
 )
 
 // Command is what a user has asked for.
@@ -59,6 +60,7 @@ type Command struct {
 	Own                  []fs.FileInfo // files that belong to the command and not to the script, such as its log
 	Secret               []fs.FileInfo // keys and tokens, which are never sent
 	Account              *Account
+	AllSites             []userapi.Site    // that the user may use
 	Resources            map[string]string // by definition.ResourceKeys; #SBATCH lines add to them
 
 	StdinFile, StdoutFile string // the absolute paths of the files that the shell has connected, or ""

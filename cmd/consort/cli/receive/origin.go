@@ -51,6 +51,8 @@ type Origin struct {
 	Stream      *streams.Output `json:"-"`                // nil unless this command has that file as its standard output
 	LacksStdout bool            `json:"-"`                // the file is incomplete, and there is no Stream
 
+	UnusedList string `json:"unusedList,omitempty"` // says which dependency list the job has not got, and why
+
 	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
 
 	InPlace string               `json:"inPlace,omitempty"` // SITE:/path in which the job runs; no file comes back

@@ -1,0 +1,109 @@
+package solve
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"consort/shared/lazyregexp"
+	"consort/shared/packages"
+)
+
+// This file fits the lock of a script to the nodes that run it: their C library, and their GPUs.
+
+// oldestGlibc is the least that conda-forge and manylinux2014 need, by its second number.
+const oldestGlibc = 17
+
+var glibcDependency = lazyregexp.New(`^__glibc >=2\.(\d+)`)
+
+// noteGlibc remembers which C library a conda package needs.
+func (p *Project) noteGlibc(file string, depends []string) {
+	for _, text := range depends {
+		if m := glibcDependency.FindStringSubmatch(text); m != nil {
+			if p.glibcOf == nil {
+				p.glibcOf = map[string]int{}
+			}
+			p.glibcOf[file], _ = strconv.Atoi(m[1])
+		}
+	}
+}
+
+// neededGlibc returns the oldest C library on which the files of an environment work.
+func (p *Project) neededGlibc(e *packages.Environment) string {
+	target := pythonOf(e)
+	needed := oldestGlibc
+	for _, pkg := range e.Packages {
+		needed = max(needed, p.glibcOf[pkg.File], glibcOfWheel(pkg.File, target))
+		if strings.HasPrefix(pkg.Name, "sysroot_") { // compilers link against this version
+			var minor int
+			_, _ = fmt.Sscanf(pkg.Version, "2.%d", &minor)
+			needed = max(needed, minor)
+		}
+	}
+
+	for needed < target.glibc && knownToUV(needed) < needed { // a reader must find the same wheels again
+		needed++
+	}
+	return fmt.Sprint("2.", min(needed, target.glibc))
+}
+
+// glibcOfWheel returns 0 for other files. A wheel that states nothing is taken to need the target's version.
+func glibcOfWheel(file string, target python) int {
+	if target.rank(file) == 0 {
+		return 0
+	}
+	if strings.HasSuffix(file, "-linux_"+target.machine+".whl") {
+		return target.glibc
+	}
+	older := target
+	for older.glibc = oldestGlibc; older.rank(file) == 0; {
+		older.glibc++
+	}
+	return older.glibc
+}
+
+// knownToUV returns the nearest older glibc for which uv can choose wheels.
+func knownToUV(glibc int) int {
+	switch {
+	case glibc < 28:
+		return oldestGlibc
+	case glibc < 31:
+		return 28
+	}
+	return min(glibc, 40)
+}
+
+// cudaFor returns the CUDA version for which conda solves, or "" for builds without CUDA.
+func (p *Project) cudaFor(e *packages.Environment) string {
+	if i := slices.IndexFunc(e.Packages, func(pkg packages.Package) bool { return pkg.Name == "cuda-version" }); i >= 0 {
+		return e.Packages[i].Version // the files of a finished lock are being fetched
+	}
+	return cmp.Or(p.Bundle.Definition.Packages.CUDA, p.CUDA)
+}
+
+var ofCUDA = lazyregexp.New(`(?i)cuda|^nvidia|^cupy|\+cu\d`)
+
+// warnIfNoCUDA is for a job with GPUs. wasAsked means that the lock was solved for CUDA.
+func (p *Project) warnIfNoCUDA(wasAsked bool) {
+	var forCPU []string
+	for _, pkg := range p.Bundle.Definition.Lock.All() {
+		if pkg.Kind == packages.Image || ofCUDA.MatchString(pkg.Name+" "+pkg.Version+" "+pkg.Build) {
+			return
+		}
+		if strings.HasPrefix(pkg.Build, "cpu") || strings.HasSuffix(pkg.Version, "+cpu") || pkg.Name == "jaxlib" {
+			forCPU = append(forCPU, pkg.Name)
+		}
+	}
+
+	switch {
+	case !wasAsked:
+		p.warnf("Warning: the job asks for GPUs, but its lock file was made without CUDA. To get the CUDA builds of " +
+			"its packages, add --update-packages once.")
+	case forCPU != nil:
+		p.warnf("Warning: the job asks for GPUs, but gets %s without CUDA. Name the CUDA variant in the dependency "+
+			"list, such as jax[cuda12], or set CONDA_OVERRIDE_CUDA to the version of the site's driver and add "+
+			"--update-packages.", strings.Join(forCPU, ", "))
+	}
+}

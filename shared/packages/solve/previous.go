@@ -1,0 +1,59 @@
+package solve
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/shared/atomicfile"
+	"consort/shared/packages"
+)
+
+// A script's lock is found by the content of its list. So that an edit of the list keeps the other versions, the cache
+// also notes which lock each file with a list has used last.
+
+func (p *Project) lastUsePath(cuda bool) string {
+	key := []any{p.realPath(p.Bundle.Definition.Packages.From), p.Bundle.Definition.Packages.Platforms, cuda}
+	return filepath.Join(p.Cache, "locks", packages.Fingerprint(key)+".last")
+}
+
+// noteUse remembers the lock at a path for the next edit of the list.
+func (p *Project) noteUse(path string) error {
+	note := p.lastUsePath(p.CUDA != "")
+	if last, _ := os.ReadFile(note); string(last) == filepath.Base(path) || !exists(path) {
+		return nil
+	}
+	return atomicfile.Write(note, []byte(filepath.Base(path)), 0o600)
+}
+
+func (p *Project) lastUsed(cuda bool) *packages.Lock {
+	name, _ := os.ReadFile(p.lastUsePath(cuda)) // there is none for a new list
+	return readLock(filepath.Join(p.Cache, "locks", filepath.Base(string(name))))
+}
+
+// previousLock returns the lock whose versions a new lock keeps, or nil. A lock for GPUs starts from the versions
+// without GPUs, and the other way round.
+func (p *Project) previousLock() *packages.Lock {
+	if p.Bundle.Definition.Packages.Image != "" {
+		return nil
+	}
+	if lock := p.lastUsed(p.CUDA != ""); lock != nil {
+		return lock
+	}
+	other := p.lastUsed(p.CUDA == "")
+	p.keepsOnlyVersions = other != nil
+	return other
+}
+
+// changedVersions describes the packages that two locks have in different versions. old may be nil.
+func changedVersions(old, next *packages.Lock) (changed []string) {
+	for _, pkg := range next.Environments[0].ByName() {
+		before := old.For(next.Environments[0].Platform).ByName()
+		i := slices.IndexFunc(before, func(b packages.Package) bool { return b.Is(pkg.Name) || b.Is(pkg.Python) })
+		isKept := slices.ContainsFunc(before, func(b packages.Package) bool { return b.Name == pkg.Name && b.Version == pkg.Version })
+		if i >= 0 && !isKept && before[i].Version != pkg.Version && pkg.Kind != packages.Installer {
+			changed = append(changed, pkg.Name+" "+before[i].Version+" to "+pkg.Version)
+		}
+	}
+	return changed
+}
