@@ -49,6 +49,7 @@ var sections = []section{
 	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"packages", "the first and later jobs of a code with packages, compared with micromamba", measurePackages},
 	{"script/python", "consort run of an edited script, compared with the script itself", measureScript},
+	{"script/uv", "the first run, a repeated run and one added package, compared with uv run", measureAgainstUV},
 	{"script/cold", "bytes to a new site for a sweep of 20 rows, compared with rsync", measureColdSweeps},
 	{"script/edit/small", "an edit next to one small file, compared with rsync, ssh and cp",
 		measureEdits(scriptData{files: 1, size: 10_000}, scriptData{files: 1, size: 10_000})},

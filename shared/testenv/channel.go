@@ -34,10 +34,12 @@ func NeedChannel(t testing.TB) []string {
 	return ChannelVariables(dir)
 }
 
-// NeedProjectTools returns the directory in which .ci/install puts uv and pixi.
+// ProjectTools is the directory in which .ci/install puts uv and pixi.
+const ProjectTools = "/opt/consort-tests/projects/bin"
+
+// NeedProjectTools returns ProjectTools.
 func NeedProjectTools(t testing.TB) string {
 	t.Helper()
-	const dir = "/opt/consort-tests/projects/bin"
-	Need(t, dir+"/uv", dir+"/pixi")
-	return dir
+	Need(t, ProjectTools+"/uv", ProjectTools+"/pixi")
+	return ProjectTools
 }

@@ -3,12 +3,14 @@ package cli
 import (
 	"path"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/joblog"
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
+	"consort/shared/delivery"
 	"consort/shared/shellword"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -63,13 +65,14 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 	deleted := slices.DeleteFunc(joblog.Complaints(log, dir), func(p string) bool { return !origin.IsDeletedOutput(p) })
 	switch {
 	case len(deleted) > 0:
-		r.insist(`The job did not get %s, which an earlier job wrote and which was deleted since. "consort status" `+
-			"shows the command that writes it again.", project.Some(deleted))
+		made, _ := origin.Record.At(delivery.WithoutLinks(origin.Local(deleted[0])))
+		r.insist("The job did not get %s, which an earlier job wrote and which was deleted since. That job ran: %s",
+			deleted[0], made.Step.Line())
 	case lacking != nil:
 		r.insist("The job did not get %s. Add %s%s", project.Some(lacking), withOptions(lacking), orInFile(lacking))
 	case isGitLeftOut && joblog.LacksGit(log):
 		r.insist("The job did not get the git repository. Add %s, which uploads its whole history.", withOptions([]string{git}))
-	case r.script == nil:
+	case r.script == nil, slices.ContainsFunc(job.Warnings(), isAdviceOnModule):
 	case joblog.LacksSoftware(log):
 		r.script.AdviseOnList()
 	case lastAttempt(job).ExitCode != nil && (isSilent || joblog.LacksFile(log)):
@@ -82,6 +85,9 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 		}
 	}
 }
+
+// isAdviceOnModule reports whether a note is the agent's advice after a ModuleNotFoundError. Agents give it no code.
+func isAdviceOnModule(note string) bool { return strings.Contains(note, "--packages current") }
 
 func orInFile(paths []string) string {
 	if slices.ContainsFunc(paths, project.IsHidden) {

@@ -87,8 +87,7 @@ func TestScriptHearsOfTheDataThatItNames(t *testing.T) {
 	u.want(2, "consort run sh -c 'echo syntax error >&2; exit 2'", "!--with")
 
 	u.ok("consort run sh -c 'echo 1 >a'; consort run sh -c 'cat a >b'; rm a")
-	u.want(1, "consort run sh -c 'cat a >b'", "The job did not get a, which an earlier job wrote")
-	u.ok("consort status", "consort run sh -c 'echo 1 >a'")
+	u.want(1, "consort run sh -c 'cat a >b'", "The job did not get a, which an earlier job wrote", "sh -c 'echo 1 >a'")
 }
 
 func TestCrateOfUnbuiltEdit(t *testing.T) {

@@ -30,7 +30,7 @@ type editable struct {
 }
 
 // editableMark begins the Package.Source of such a wheel.
-const editableMark = "editable-"
+const editableMark = packages.StubMark
 
 func isEditableWheel(pkg packages.Package) bool { return strings.HasPrefix(pkg.Source, editableMark) }
 

@@ -104,7 +104,7 @@ func (e *Export) decidePackage(en *entry, isExpired bool) {
 	}
 
 	switch {
-	case e.Packages || e.patterns.adds(en):
+	case e.Packages || e.patterns.adds(en) || en.Package.IsHarmlessBuild():
 		e.decide(en)
 	case en.isOwnPackage():
 		en.whyNot = "packages that were built on your machine (add with --with or --packages)"

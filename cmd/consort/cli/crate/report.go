@@ -197,7 +197,9 @@ func (e *Export) reportIncluded() {
 	sayNames(e.Warnf, "The crate includes these unread files, because make needs them to exist",
 		e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isPrerequisite }))
 	e.Report.Staying = e.namesWhere(mayBeMissed)
-	e.Report.OwnPackages = e.namesWhere(func(en *entry) bool { return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" })
+	e.Report.OwnPackages = e.namesWhere(func(en *entry) bool {
+		return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" && !en.Package.IsHarmlessBuild()
+	})
 
 	if e.OnlyRead {
 		e.Report.Unknown = e.namesWhere(func(en *entry) bool {
@@ -268,7 +270,7 @@ func (e *Export) reportSoftware() {
 
 	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software "+
 		"installed at the site")
-	e.Notef("Warning: readers must install the dependencies of these steps themselves: %s. To record "+
+	e.Notef("Warning: these steps have used the site's software, which readers must install themselves: %s. To record "+
 		"the versions, run these steps with a dependency list, or with --packages current.", labels)
 }
 

@@ -106,7 +106,9 @@ func (s *Script) readPath(typed string) (string, error) {
 			if s.isExcluded(p) {
 				s.pass(p, selection.Excluded)
 			}
-			s.note(ofSite, typed)
+			if !strings.ContainsAny(typed, "$^") { // as in a program for awk
+				s.note(ofSite, typed)
+			}
 			return typed, nil
 		}
 		if forSite = p; strings.HasSuffix(filepath.ToSlash(typed), "/") {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
 	"consort/shared/delivery"
@@ -92,8 +93,8 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 	}
 
 	if doubtful != nil {
-		s.Notef("Warning: several jobs have produced files identical to these, so the provenance cannot say which "+
-			"job they come from: %s", project.Some(doubtful))
+		s.Say(news.Detail("Several jobs have produced files identical to these, so the provenance cannot say which "+
+			"job they come from"), doubtful...)
 	}
 	sources.Git = s.gitState(ctx, own)
 	return sources

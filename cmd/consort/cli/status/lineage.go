@@ -121,6 +121,9 @@ func (p *Project) judgeOtherMaker(t *task) {
 		if before == nil || title(before.last()) == title(in.maker.last()) || t.files == nil {
 			continue
 		}
+		if in.maker.done != nil && in.maker.done.HasFailed { // the user will repeat one of the two commands
+			continue
+		}
 		if before.last().IsMake() && in.maker.last().IsMake() { // "make model" and "make" follow the same rule
 			continue
 		}
