@@ -36,26 +36,27 @@ func measureAgainstUV(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 
-	timeRun := func(program string) (time.Duration, error) {
-		cmd := exec.CommandContext(ctx, program, "run", "fit.py")
+	consort := filepath.Join(b.bin, "consort")
+	timeRun := func(argv ...string) (time.Duration, error) {
+		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 		cmd.Dir = project
 		cmd.Env = append(os.Environ(), "CONSORT_SERVER="+dev.url(), "HOME="+dir, "XDG_CACHE_HOME="+dir+"/cache",
 			"MAMBA_ROOT_PREFIX="+dir+"/mamba")
 		start := time.Now()
 		if out, err := cmd.CombinedOutput(); err != nil {
-			return 0, fmt.Errorf("%s: %w: %s", program, err, out)
+			return 0, fmt.Errorf("%s: %w: %s", argv[0], err, out)
 		}
 		return time.Since(start), nil
 	}
 	compare := func(figure, list string, runs int) error {
 		times := map[string][]time.Duration{}
-		programs := []string{filepath.Join(b.bin, "consort"), testenv.ProjectTools + "/uv"}
+		programs := []string{consort, testenv.ProjectTools + "/uv"}
 		for run := range runs {
 			if err := os.WriteFile(filepath.Join(project, "fit.py"), fmt.Appendf(nil, scriptWithHeader, list, run), 0o600); err != nil {
 				return err
 			}
 			for _, program := range programs {
-				took, err := timeRun(program)
+				took, err := timeRun(program, "run", "fit.py")
 				if err != nil {
 					return err
 				}
@@ -65,6 +66,11 @@ func measureAgainstUV(ctx context.Context, b *bench) (err error) {
 		median := func(program string) time.Duration { return slices.Sorted(slices.Values(times[program]))[runs/2] }
 		addMultiple(&b.table, figure+"; ceiling: uv run", median(programs[0]), median(programs[1]), ms)
 		return nil
+	}
+
+	const allow = `printf '[[allow]]\nscripts = true\nkeys = ["%s"]\n' "$("$0" key)" >>../agent/policy.toml; "$0" run true`
+	if _, err := timeRun("sh", "-ec", allow, consort); err != nil {
+		return err
 	}
 
 	const list = `"astropy", "numpy"`
