@@ -98,6 +98,10 @@ func requests(d *definition.Definition, hidden []string) []string {
 		for _, e := range d.Lock.Environments {
 			all = append(all, "programs that are not shown above, for "+e.Summary())
 		}
+		if names := d.Lock.Archives(); names != nil {
+			all = append(all, "a build from source during the installation, which runs the build scripts of: "+
+				strings.Join(names, ", "))
+		}
 	}
 	for _, s := range d.Software {
 		line := fmt.Sprintf("the software %s %s", s.Name, s.Version)

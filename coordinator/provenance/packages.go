@@ -29,6 +29,9 @@ func EnvironmentOf(lock *packages.Lock, a *state.Attempt) *packages.Environment 
 func describeSoftware(lock *packages.Lock, s *command.Software) prov.Dependency {
 	d := prov.Dependency{Name: s.Name, Version: s.Version}
 	for _, p := range lock.WithID(s.Version).ByName() {
+		if p.IsForBuild() {
+			continue
+		}
 		d.Comment = packages.Unverified
 		d.Packages = append(d.Packages, prov.Package{
 			Name: p.Name, Version: p.Version, Build: p.Build, Channel: p.Channel, SHA256: p.SHA256,

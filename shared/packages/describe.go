@@ -30,8 +30,12 @@ func (e *Environment) Summary() string {
 	if e.IsImage() {
 		return fmt.Sprintf("%s: the image %s", e.Platform, Count(e.Packages))
 	}
-	return fmt.Sprintf("%s, glibc %s or newer: %s; once installed, about %s in %d files",
-		e.Platform, e.Glibc, Count(e.Packages), config.Size(e.Bytes).Decimal(), e.Files)
+	when := "once installed"
+	if e.Archives() != nil {
+		when = "with the compilers"
+	}
+	return fmt.Sprintf("%s, glibc %s or newer: %s; %s, about %s in %d files",
+		e.Platform, e.Glibc, Count(e.Packages), when, config.Size(e.Bytes).Decimal(), e.Files)
 }
 
 // ByName returns the packages in the order of their names. e may be nil.
@@ -48,7 +52,8 @@ func Changes(before, after *Lock) (lines []string) {
 		var changed []string
 		add := func(sign string, all, others []Package) {
 			for _, p := range all {
-				if !slices.ContainsFunc(others, func(o Package) bool { return o.SHA256 == p.SHA256 && o.Kind == p.Kind }) {
+				isSame := func(o Package) bool { return o.SHA256 == p.SHA256 && o.Kind == p.Kind && o.For == p.For }
+				if !slices.ContainsFunc(others, isSame) {
 					changed = append(changed, fmt.Sprintf("%s %s %s (%s)", sign, p.Name, p.Label(), platform))
 				}
 			}

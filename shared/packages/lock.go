@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"consort/shared/config"
@@ -15,8 +17,8 @@ import (
 const (
 	// LockFile is the name of the lock in a definition's folder.
 	LockFile = "packages.lock"
-	// LockFormat is the version of its format.
-	LockFormat = 1
+	// LockFormat is the newest version of its format. Only a lock with a source archive has it.
+	LockFormat = 2
 	// MaxPackages is the most that one platform can have.
 	MaxPackages = 1500
 
@@ -32,6 +34,10 @@ const (
 	Wheel     = "wheel"
 	Image     = "image"
 	Installer = "installer" // the conda package of micromamba, which is no part of the environment
+
+	Archive    = "sdist"       // a source archive, which the site builds and installs
+	BuildConda = "build-conda" // a part of the compilers, which the site removes after the builds
+	BuildWheel = "build-wheel" // a build requirement of one archive, which the site removes too
 )
 
 // Unverified is the warning that is shown with a list of packages.
@@ -70,16 +76,27 @@ type Package struct {
 	SHA256  string `toml:"sha256"`
 	Python  string `toml:"python"` // its name for pip, if that is another: astropy for astropy-base
 	Source  string `toml:"source"` // fingerprint of the file, folder or URL that the list names
+	For     string `toml:"for"`    // the Name of the archive that needs a BuildWheel
 }
+
+// IsForBuild reports whether only the installation uses the package, and no job.
+func (p Package) IsForBuild() bool { return p.Kind == BuildConda || p.Kind == BuildWheel }
+
+// IsFromPip reports whether pip installs the package for jobs.
+func (p Package) IsFromPip() bool { return p.Kind == Wheel || p.Kind == Archive }
 
 // Label returns what distinguishes packages of one name, for people.
 func (p Package) Label() string {
-	return strings.Join(strings.Fields(fmt.Sprintf("%s %s %s %.12s", p.Version, p.Build, p.Channel, p.SHA256)), " ")
+	label := strings.Join(strings.Fields(fmt.Sprintf("%s %s %s %.12s", p.Version, p.Build, p.Channel, p.SHA256)), " ")
+	if p.IsForBuild() {
+		label += ", to build " + cmp.Or(p.For, "source archives")
+	}
+	return label
 }
 
-// Is reports whether the package has a name, in conda or for pip.
+// Is reports whether jobs have the package under a name, in conda or for pip.
 func (p Package) Is(name string) bool {
-	return name != "" && (Normal(p.Name) == Normal(name) || p.Python == Normal(name))
+	return name != "" && !p.IsForBuild() && (Normal(p.Name) == Normal(name) || p.Python == Normal(name))
 }
 
 // ParseLock reads and checks a lock. Its names are safe in paths, commands and terminals.
@@ -91,7 +108,7 @@ func ParseLock(text []byte) (*Lock, error) {
 		return nil, fmt.Errorf("%s has format %d, which needs a newer version of Consort", LockFile, l.Format)
 	case err != nil:
 		return nil, err
-	case l.Format != LockFormat || len(l.Environments) == 0 || !word.MatchString(l.Table+l.From):
+	case l.Format != l.format() || len(l.Environments) == 0 || !word.MatchString(l.Table+l.From):
 		return nil, fmt.Errorf("%s has no environment (list of packages), or its first lines are malformed", LockFile)
 	}
 	sizes := map[string]int64{}
@@ -106,6 +123,9 @@ func ParseLock(text []byte) (*Lock, error) {
 		files := []string{e.Platform}
 		for _, p := range e.Packages {
 			files = append(files, p.Kind, p.File, p.SHA256, p.Name, p.Version, p.Build, p.Channel, p.Python)
+			if p.For != "" {
+				files = append(files, p.For)
+			}
 		}
 		e.ID = Fingerprint(files)
 	}
@@ -115,9 +135,10 @@ func ParseLock(text []byte) (*Lock, error) {
 var (
 	word      = lazyregexp.New(`^(\w[\w.+!=/-]{0,199})?$`)
 	condaFile = lazyregexp.New(`^[^/]+(\.conda|\.tar\.bz2)$`)
+	wheelFile = lazyregexp.New(`^[^/]+\.whl$`)
 	fileNames = map[string]*lazyregexp.Regexp{
-		Conda: condaFile, Installer: condaFile,
-		Wheel: lazyregexp.New(`^[^/]+\.whl$`), Image: lazyregexp.New(`^[^/]+\.sif$`),
+		Conda: condaFile, Installer: condaFile, BuildConda: condaFile, Wheel: wheelFile, BuildWheel: wheelFile,
+		Archive: lazyregexp.New(`^[^/]+\.(tar\.(gz|bz2|xz)|tgz|tar|zip)$`), Image: lazyregexp.New(`^[^/]+\.sif$`),
 	}
 )
 
@@ -126,17 +147,29 @@ func (e *Environment) check(sizes map[string]int64) error {
 	if len(e.Packages) > MaxPackages {
 		return fmt.Errorf("the environment has %d packages; the limit is %d", len(e.Packages), MaxPackages)
 	}
-	kinds, files := map[string]int{}, map[string]bool{}
+	kinds := map[string]int{}
+	entries := map[[3]string]bool{}
+	sums := map[string]string{} // jobs and builds can need the same file
+	archives := map[string]bool{"": true}
 	for _, p := range e.Packages {
-		if !p.isValid() || files[p.File] || cmp.Or(sizes[p.SHA256], p.Size) != p.Size {
+		entry := [3]string{p.File, strconv.FormatBool(p.IsForBuild()), p.For}
+		isRepeated := entries[entry] || cmp.Or(sums[p.File], p.SHA256) != p.SHA256
+		if !p.isValid() || isRepeated || !archives[p.For] || cmp.Or(sizes[p.SHA256], p.Size) != p.Size {
 			return fmt.Errorf("the entry for the package %.80q is malformed or repeated", p.Name)
 		}
-		files[p.File], sizes[p.SHA256] = true, p.Size
+		entries[entry] = true
+		sums[p.File] = p.SHA256
+		sizes[p.SHA256] = p.Size
+		if p.Kind == Archive {
+			archives[p.Name] = true
+		}
 		kinds[p.Kind]++
 	}
 	switch {
 	case min(e.Bytes, e.Files) < 0 || max(e.Bytes, e.Files) > maxSize:
 		return errors.New("installed_bytes or installed_files is out of range")
+	case (kinds[Archive] > 0) != (kinds[BuildConda] > 0):
+		return errors.New("the environment needs both source archives and compilers, or neither")
 	case e.IsImage() && e.Glibc == "":
 	case kinds[Image] > 0 || kinds[Installer] != 1 || kinds[Conda] == 0 || !ValidGlibc(e.Glibc):
 		return errors.New("the environment needs either one image and nothing else, or a glibc version, one " +
@@ -146,12 +179,15 @@ func (e *Environment) check(sizes map[string]int64) error {
 }
 
 func (p Package) isValid() bool {
-	for _, text := range []string{p.Name, p.Version, p.Build, p.Channel, p.File, p.Python, p.Source} {
+	for _, text := range []string{p.Name, p.Version, p.Build, p.Channel, p.File, p.Python, p.Source, p.For} {
 		if !word.MatchString(text) {
 			return false
 		}
 	}
 	if strings.Contains(p.Name+p.Version+p.Build, "/") || strings.Contains(p.Channel, "..") { // a solver would take a path
+		return false
+	}
+	if (p.Kind == BuildWheel) != (p.For != "") {
 		return false
 	}
 	return p.Name != "" && fileNames[p.Kind] != nil && fileNames[p.Kind].MatchString(p.File) &&
@@ -161,7 +197,7 @@ func (p Package) isValid() bool {
 // Text returns the file, with one line for each package, so that a diff is easy to read.
 func (l *Lock) Text() []byte {
 	text := fmt.Appendf(nil, "# Written by \"consort definition lock\". Keep it with the code, and do not edit it.\n"+
-		"format = %d\ntable = %q\nfrom = %q\n", LockFormat, l.Table, l.From)
+		"format = %d\ntable = %q\nfrom = %q\n", l.format(), l.Table, l.From)
 	for _, e := range l.Environments {
 		text = fmt.Appendf(text, "\n[[environment]]\nplatform = %q\nglibc = %q\ninstalled_bytes = %d\n"+
 			"installed_files = %d\npackages = [\n", e.Platform, e.Glibc, e.Bytes, e.Files)
@@ -169,7 +205,7 @@ func (l *Lock) Text() []byte {
 			text = append(text, "  { "...)
 			for _, field := range [][2]string{
 				{"name", p.Name}, {"version", p.Version}, {"build", p.Build}, {"kind", p.Kind}, {"channel", p.Channel},
-				{"python", p.Python}, {"source", p.Source}, {"file", p.File}, {"sha256", p.SHA256},
+				{"for", p.For}, {"python", p.Python}, {"source", p.Source}, {"file", p.File}, {"sha256", p.SHA256},
 			} {
 				if field[1] != "" {
 					text = fmt.Appendf(text, "%s = %q, ", field[0], field[1])
@@ -180,6 +216,35 @@ func (l *Lock) Text() []byte {
 		text = append(text, "]\n"...)
 	}
 	return text
+}
+
+// format is the oldest that can describe the lock, because digests cover its text.
+func (l *Lock) format() int {
+	if l.Archives() != nil {
+		return LockFormat
+	}
+	return 1
+}
+
+// Archives returns the names of the packages that sites build. l may be nil.
+func (l *Lock) Archives() (names []string) {
+	for i := 0; l != nil && i < len(l.Environments); i++ {
+		for _, p := range l.Environments[i].Archives() {
+			names = append(names, p.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Archives returns the packages that a site builds.
+func (e *Environment) Archives() (archives []Package) {
+	for _, p := range e.Packages {
+		if p.Kind == Archive {
+			archives = append(archives, p)
+		}
+	}
+	return archives
 }
 
 // For returns the environment of a platform, or nil. l may be nil.

@@ -37,7 +37,7 @@ func (c Code) Packages() (found []packages.Package, isListed bool) {
 	for _, p := range environment.Packages {
 		isNamed := isDirect[packages.Normal(p.Name)] || p.Python != "" && isDirect[p.Python]
 		isNamedByPath := p.Source != ""
-		if p.Kind == packages.Installer || slices.Contains(installers, p.Name) {
+		if p.Kind == packages.Installer || p.IsForBuild() || slices.Contains(installers, p.Name) {
 			continue
 		}
 		if isNamed || isNamedByPath {
