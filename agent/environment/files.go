@@ -33,7 +33,7 @@ func (r *Request) placeFiles(ctx context.Context, dir string) error {
 		return r.placeImage(ctx, dir, r.Environment.Packages[0])
 	}
 
-	list := "@EXPLICIT\n"
+	isPlaced := map[string]bool{}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelFetches)
 	// The installer comes first, because unpacking it takes longest.
@@ -44,9 +44,13 @@ func (r *Request) placeFiles(ctx context.Context, dir string) error {
 	}
 	for _, p := range all {
 		path := filepath.Join(dir, "tmp", "files", p.File)
-		if p.Kind == packages.Conda {
-			list += (&url.URL{Scheme: "file", Path: filepath.Dir(path)}).String() + "/" + p.File + "#sha256:" + p.SHA256 + "\n"
+		if p.Kind == packages.BuildWheel {
+			path = filepath.Join(dir, "tmp", "requirements", p.For, p.File)
 		}
+		if isPlaced[path] {
+			continue
+		}
+		isPlaced[path] = true
 		g.Go(func() error {
 			err := create(dir, path, 0o400, func(f *os.File) error { return r.Fetch(ctx, p, f) })
 			if err == nil && p.Kind == packages.Installer {
@@ -58,7 +62,22 @@ func (r *Request) placeFiles(ctx context.Context, dir string) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return jobfile.Write(dir, filepath.Join(dir, "tmp", "conda.txt"), []byte(list), 0o400)
+	if err := r.placeBuilds(dir); err != nil {
+		return err
+	}
+	return r.writeCondaList(dir, "conda.txt", packages.Conda)
+}
+
+// writeCondaList writes the packages of one kind as a list for micromamba.
+func (r *Request) writeCondaList(dir, name, kind string) error {
+	files := url.URL{Scheme: "file", Path: filepath.Join(dir, "tmp", "files")}
+	list := "@EXPLICIT\n"
+	for _, p := range r.Environment.Packages {
+		if p.Kind == kind {
+			list += files.String() + "/" + p.File + "#sha256:" + p.SHA256 + "\n"
+		}
+	}
+	return jobfile.Write(dir, filepath.Join(dir, "tmp", name), []byte(list), 0o400)
 }
 
 func (r *Request) placeImage(ctx context.Context, dir string, p packages.Package) error {

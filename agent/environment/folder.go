@@ -41,6 +41,8 @@ type Installation struct {
 	Problem string    `json:"problem,omitempty"` // of a failure
 	Log     string    `json:"log,omitempty"`     // of a failure
 	Policy  string    `json:"policy,omitempty"`  // see Request.policy; a failure holds only for it
+
+	IsOfBuild bool `json:"ofBuild,omitempty"` // see Failure
 }
 
 // Folder has the environments of one site.

@@ -13,11 +13,14 @@ fi
 export MAMBA_ROOT_PREFIX="$1/tmp/mamba" CONDA_PKGS_DIRS="$1/tmp/mamba/pkgs" MAMBA_USE_LOCKFILES=false
 export MAMBA_EXTRACT_THREADS=2
 tmp/micromamba create --yes --no-rc --offline --no-pyc --prefix "$prefix" --file tmp/conda.txt
+[ ! -e tmp/compilers.txt ] ||
+	tmp/micromamba create --yes --no-rc --offline --no-pyc --quiet --prefix "$1/tmp/compilers" --file tmp/compilers.txt
 rm -rf tmp/mamba & # this waits for the disk, and the next steps need the processor
 
 set -- tmp/files/*.whl
 [ ! -e "$1" ] || PIP_CONFIG_FILE=/dev/null "$prefix/bin/python" -m pip install --no-index --no-deps --no-compile \
 	--no-cache-dir --no-warn-script-location --disable-pip-version-check "$@"
+[ ! -e tmp/build.py ] || "$prefix/bin/python" -I tmp/build.py
 
 # Jobs cannot write compiled modules, so those that a package lacks are made now. Jobs do not run pip or tests. Some
 # packages have files that are not valid Python.

@@ -181,6 +181,7 @@ func (r *Request) outcome(in *Installation, end batch.Record) error {
 		slices.Contains([]batch.Cause{batch.Cancelled, batch.Preempted, batch.NodeFailed, batch.Unknown}, end.Cause)
 	if log := strings.TrimSpace(f.Log); end.Cause == batch.Exited && end.ExitCode != 0 {
 		f.Problem = cmp.Or(end.Reason, usertext.Shorten(strings.TrimSpace(log[strings.LastIndex(log, "\n")+1:]), 300))
+		f.IsOfBuild = end.ExitCode == buildFailed && end.Reason == ""
 	}
 	f.Problem = cmp.Or(f.Problem, doubt,
 		strings.TrimSpace(fmt.Sprintf("the installer has not finished (%s) %s", end.Cause, end.Reason)))

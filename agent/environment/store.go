@@ -125,6 +125,7 @@ func (r *Request) policy() string {
 type Failure struct {
 	Problem, Log string
 	Until        time.Time // the site tries again for the first job after it
+	IsOfBuild    bool      // a source archive does not compile, which another try or site would not change
 
 	mayPass bool // the installer was stopped from outside
 }
@@ -206,7 +207,7 @@ func (s *Store) find(r *Request) (Installation, error) {
 				err = errElsewhere
 			}
 		case in.isPaused() && in.Policy == r.policy():
-			return in, &Failure{Problem: in.Problem, Log: in.Log, Until: in.Used.Add(failurePause)}
+			return in, &Failure{Problem: in.Problem, Log: in.Log, Until: in.Used.Add(failurePause), IsOfBuild: in.IsOfBuild}
 		case in.State == siteapi.Installed || in.State == siteapi.Installing:
 			if err := r.link(r.Attempt, in.Name); err != nil {
 				return in, err
@@ -250,6 +251,7 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 		if r.isDiskFull(err) {
 			if triesAgain = r.freeDisk(in); isFailure {
 				failure.Problem = "the disk or quota for packages is full: " + failure.Problem
+				failure.IsOfBuild = false
 			}
 		}
 		if isFailure && !triesAgain {
@@ -329,6 +331,7 @@ func (s *Store) complete(ctx context.Context, r *Request, in *Installation) erro
 func (s *Store) fail(r *Request, in *Installation, f *Failure) {
 	in.State, in.Bytes, in.Files = siteapi.InstallFailed, 0, 0
 	in.Problem, in.Log, f.Until = f.Problem, f.Log, time.Now().Add(failurePause)
+	in.IsOfBuild = f.IsOfBuild
 	s.Logger.Warn(`cannot install packages; "consort-agent packages ls -o json" shows the log`, "code", r.Code,
 		"error", errors.Join(f, r.removeFiles(in.Name), r.save(in)))
 }

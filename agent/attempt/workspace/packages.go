@@ -25,6 +25,7 @@ import (
 // What an installation asks of the batch system, if the partition and the rule allow that much.
 const (
 	InstallMemory = 2 << 30
+	buildMemory   = 4 << 30 // some builds start many compilers at once
 	installTime   = time.Hour
 )
 
@@ -48,7 +49,7 @@ func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, s
 	locked := d.Lock.For(site.Offer.Platform)
 	request := environment.Request{
 		Folder: folder, Environment: locked, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
-		Code: d.Name + "@" + e.Lease.Definition.Version, Attempt: string(e.Dir), Job: e.installJob(site),
+		Code: d.Name + "@" + e.Lease.Definition.Version, Attempt: string(e.Dir), Job: e.installJob(site, locked),
 		MakeRoom:    func(bytes int64) { e.MakeRoomIn(folder.Dir, bytes) },
 		Fetch:       e.fetchPackage,
 		IsAbandoned: func() bool { return true },
@@ -81,19 +82,22 @@ func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, s
 }
 
 // installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
-func (e *Empty) installJob(site *job.Permission) batch.Spec {
+func (e *Empty) installJob(site *job.Permission, locked *packages.Environment) batch.Spec {
 	has, asked := e.Capabilities(site.Placement), e.Lease.Resources
 	where := site.Placement
 	where.Request, where.AsWritten = nil, false // they can ask for many nodes
 	longest := cmp.Or(time.Duration(has.MaxSeconds)*time.Second, installTime)
+	memory := int64(InstallMemory)
+	if locked.Archives() != nil {
+		memory = buildMemory
+	}
 	return batch.Spec{
 		Placement:   where,
 		DataFolders: e.ReadOnlyFolders(nil), CutNetwork: e.CutsNetwork, Isolate: e.IsIsolated(),
 		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{
 			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),
-			MemoryBytes: min(InstallMemory, cmp.Or(has.NodeMemoryBytes, InstallMemory),
-				cmp.Or(has.Limits.MemoryBytes, InstallMemory)),
+			MemoryBytes: min(memory, cmp.Or(has.NodeMemoryBytes, memory), cmp.Or(has.Limits.MemoryBytes, memory)),
 		},
 	}
 }
@@ -122,7 +126,8 @@ func (e *Empty) fetchPackage(ctx context.Context, p packages.Package, w io.Write
 	}
 }
 
-// installFailure makes the log of an installation the attempt's standard error. The job then goes to another site.
+// installFailure makes the log of an installation the attempt's standard error. The job then goes to another site,
+// unless its sources do not compile.
 func (e *Empty) installFailure(err error) error {
 	failure, hasFailed := errors.AsType[*environment.Failure](err)
 	if _, isOfDisk := errors.AsType[syscall.Errno](err); isOfDisk {
@@ -131,11 +136,14 @@ func (e *Empty) installFailure(err error) error {
 		return err
 	}
 	log := failure.Log
-	if e.WatchInstall != nil {
+	if e.WatchInstall != nil && !failure.IsOfBuild {
 		log += fmt.Sprintf("consort: the site will try to install the packages again for jobs that start after %s\n",
 			failure.Until.UTC().Format("15:04 UTC"))
 	}
 	_ = e.Dir.Write(e.Dir.MetaFile(jobdir.Stderr), []byte(log)) // the disk may be full
+	if failure.IsOfBuild {
+		return job.Failf(definition.ClassDefinition, "the job's packages could not be installed: %s", failure.Problem)
+	}
 	result := e.SoftwareFailure("the job's packages could not be installed: " + failure.Problem)
 	result.PauseSeconds = int64(time.Until(failure.Until).Seconds()) + 1
 	return result
