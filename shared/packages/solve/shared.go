@@ -32,6 +32,9 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	p.findEditables()
 
 	path := p.sharedPath()
+	if p.NoBuilds && readLock(path).Archives() != nil {
+		path = p.cachedLock([]string{filepath.Base(path), "only wheels"})
+	}
 	turn, err := p.waitForTurn(ctx, path)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@
 //   - editable.go, layout.go, setupfiles.go: packages whose modules come from the job's copy
 //   - conda.go, wheels.go, compile.go: the two solvers; inspect.go: what a package contains; network.go: unreachable servers
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
+//   - archive.go: the source archives that sites build; toolchain.go: their compilers and build requirements
 //   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go: the programs
 package solve
 
@@ -44,6 +45,9 @@ type Project struct {
 	IsEditable func(dir string) bool // reports whether jobs receive a folder, given by its absolute path
 	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
 	HashImage func(path string) (sha256 string, size int64, err error)
+
+	// NoBuilds is for a server or agent that cannot build source archives. The lock then has only wheels.
+	NoBuilds bool
 
 	// IsEarlierOwn means that this machine has signed Earlier. Otherwise its lock is used only if the cache has the same.
 	IsEarlierOwn bool
@@ -250,7 +254,7 @@ func (p *Project) locked(platform string) []packages.Package {
 		return all
 	}
 	all = slices.DeleteFunc(all, func(pkg packages.Package) bool {
-		return pkg.Kind != packages.Wheel && pkg.Name != "python" && !isNamed(p.list.Conda, pkg.Name)
+		return !pkg.IsFromPip() && pkg.Name != "python" && !isNamed(p.list.Conda, pkg.Name)
 	})
 	for i := range all {
 		all[i].Build = ""
