@@ -50,11 +50,41 @@ func (p *Project) cannotBuild(name string, err error) *buildError {
 		name, p.compiledAdvice(), strings.Join(lines[max(0, len(lines)-20):], "\n"))}
 }
 
-// build makes a wheel from a folder, a source archive or a repository.
-func (p *Project) build(ctx context.Context, e *packages.Environment, source string, why purpose) (pkg packages.Package, err error) {
-	if err := p.openTools(ctx, pythonOf(e)); err != nil {
-		return pkg, err
+// build makes a wheel from a folder or a repository, or a source archive if it has compiled code.
+func (p *Project) build(ctx context.Context, e *packages.Environment, source string, why purpose) (packages.Package, error) {
+	pkg, err := p.buildPure(ctx, e, source, why, []any{source, description(source)})
+	if errors.Is(err, errCompiled) {
+		return p.packSources(ctx, source)
 	}
+	return pkg, err
+}
+
+// errCompiled means that a source is left to the site.
+var errCompiled = errors.New("the package has compiled code")
+
+// buildPure makes a wheel, or fails with errCompiled. The cache remembers that failure by a key.
+func (p *Project) buildPure(
+	ctx context.Context, e *packages.Environment, source string, why purpose, key any,
+) (packages.Package, error) {
+	if err := p.openTools(ctx, pythonOf(e)); err != nil {
+		return packages.Package{}, err
+	}
+	mark := filepath.Join(p.Cache, "packages", "compiled-"+packages.Fingerprint(key))
+	if exists(mark) && !p.NoBuilds && p.update == nil {
+		return packages.Package{}, errCompiled
+	}
+
+	pkg, err := p.buildWheel(ctx, e, source, why)
+	if errors.Is(err, errCompiled) {
+		_ = os.WriteFile(mark, nil, 0o600) // or the build is tried again
+	}
+	return pkg, err
+}
+
+// buildWheel makes a wheel from a folder, a source archive or a repository.
+func (p *Project) buildWheel(
+	ctx context.Context, e *packages.Environment, source string, why purpose,
+) (pkg packages.Package, err error) {
 	dir, err := p.scratch()
 	if err != nil {
 		return pkg, err
@@ -64,7 +94,7 @@ func (p *Project) build(ctx context.Context, e *packages.Environment, source str
 	// setuptools would take old and deleted modules from the folder "build" of an earlier run.
 	settings := filepath.Join(dir, "setup.cfg")
 	env, text := []string{"DIST_EXTRA_CONFIG=" + settings}, "[build]\nbuild_base = "+filepath.Join(dir, "build")
-	if why != forList {
+	if why != forList || !p.NoBuilds {
 		env = append(env, noCompilers...)
 	}
 	info, _ := os.Stat(source)
@@ -85,14 +115,18 @@ func (p *Project) build(ctx context.Context, e *packages.Environment, source str
 		_, err = p.uv(ctx, env, "build", "--wheel", "--out-dir", dir, source)
 	}
 	if err != nil {
-		if isOfNetwork(err) {
+		if isOfNetwork(err) || ctx.Err() != nil {
 			return pkg, fmt.Errorf("%s cannot be built: %w", name, err)
 		}
-		if !strings.Contains(err.Error(), noCompiler) {
+		isCompiled := strings.Contains(err.Error(), noCompiler) || !p.NoBuilds && hasCompiledSources(source)
+		if !isCompiled {
 			return pkg, p.cannotBuild(name, err)
 		}
 	}
 	built, _ := fs.Glob(os.DirFS(dir), "*-none-any.whl") // the pattern is valid
+	if len(built) != 1 && !p.NoBuilds {
+		return pkg, errCompiled
+	}
 	if len(built) != 1 && why == forMetadata {
 		return pkg, fmt.Errorf("the package %s has compiled extensions, so a job cannot import it from the job's "+
 			"copy of the project. Build a manylinux wheel with cibuildwheel and list that file in a "+
@@ -116,9 +150,13 @@ func (p *Project) build(ctx context.Context, e *packages.Environment, source str
 
 // hasEggInfo reports whether setuptools has a list of files from an earlier build. A locked wheel may depend on it.
 func hasEggInfo(dir string) bool {
+	return len(eggInfos(dir)) > 0
+}
+
+func eggInfos(dir string) []string {
 	atTop, _ := fs.Glob(os.DirFS(dir), "*.egg-info") // the patterns are valid
 	below, _ := fs.Glob(os.DirFS(dir), "*/*.egg-info")
-	return len(atTop)+len(below) > 0
+	return append(atTop, below...)
 }
 
 // repack removes from a wheel what differs between machines, so that a colleague builds the same bytes: dates, the umask,

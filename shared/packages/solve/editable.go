@@ -102,7 +102,11 @@ func (p *Project) loadEditable(ctx context.Context, e *packages.Environment, dir
 	if err != nil {
 		return nil, err
 	}
-	own, err = p.withoutModules(whole, dir, start)
+	if whole.Kind == packages.Archive {
+		err = obstacle("it has compiled code")
+	} else {
+		own, err = p.withoutModules(whole, dir, start)
+	}
 	if reason, is := errors.AsType[obstacle](err); is {
 		own = &editable{Wheel: whole, Obstacle: string(reason)}
 	} else if err != nil {

@@ -60,7 +60,7 @@ func (p *Project) fill(ctx context.Context, e packages.Environment) (*draft, err
 					"Jobs use Python %s.",
 					p.Python, cmp.Or(pythonOf(&d.Environment).version, "from the site"))
 			}
-			return d, nil
+			return d, p.addBuilds(ctx, d)
 		}
 		first = cmp.Or(first, err)
 		if !isFinal(err) {

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"consort/shared/config"
 	"consort/shared/packages"
 	"consort/shared/packages/wanted"
 )
@@ -23,7 +25,7 @@ func (p *Project) Fetch(ctx context.Context, needed []packages.Package, last fun
 		for _, pkg := range e.Packages {
 			switch {
 			case !slices.Contains(needed, pkg) || pkg.Kind == packages.Image || p.has(pkg.SHA256):
-			case pkg.Kind == packages.Wheel:
+			case pkg.IsFromPip(), pkg.Kind == packages.BuildWheel:
 				wheels = append(wheels, pkg)
 			default:
 				conda = append(conda, pkg)
@@ -92,9 +94,20 @@ func (p *Project) fetchWheels(ctx context.Context, e *packages.Environment, miss
 		if pkg.Source != "" {
 			continue
 		}
+		if pkg.Kind == packages.Archive {
+			if err := p.fetchArchive(ctx, e, pkg); err != nil {
+				return err
+			}
+			continue
+		}
+
+		get := p.getWheel
+		if pkg.Kind == packages.BuildWheel {
+			get = p.getBuildWheel
+		}
 		found, err := p.solveWheels(ctx, e, []string{pkg.Name + "==" + pkg.Version}, nil, options...)
 		for i := range found {
-			err = errors.Join(err, p.getWheel(ctx, e, &found[i]))
+			err = errors.Join(err, get(ctx, e, &found[i]))
 		}
 		if err != nil {
 			return err
@@ -112,6 +125,37 @@ func (p *Project) fetchWheels(ctx context.Context, e *packages.Environment, miss
 		problems = append(problems, err)
 	}
 	return errors.Join(problems...)
+}
+
+// fetchArchive downloads a source archive of an index without opening it. uv would run its build script to learn its
+// dependencies, so uv's settings state that it has none.
+func (p *Project) fetchArchive(ctx context.Context, e *packages.Environment, pkg packages.Package) error {
+	dir, err := p.scratch()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+
+	settings := filepath.Join(dir, "uv.toml")
+	text := fmt.Sprintf("dependency-metadata = [{ name = %q, version = %q }]\n%s", pkg.Name, pkg.Version, settingsOfUV())
+	if err := os.WriteFile(settings, []byte(text), 0o600); err != nil {
+		return err
+	}
+
+	// With "==1.0", uv could choose 1.0+local, to which the settings do not apply.
+	found, err := p.solveWheels(ctx, e, []string{pkg.Name + "===" + pkg.Version}, nil,
+		"--no-deps", "--no-binary=:all:", "--config-file", settings)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	return p.download(ctx, &choice{Package: pkg, url: found[0].url})
+}
+
+// settingsOfUV returns the user's uv.toml, which can name indexes. uv does not read it if it is given another file.
+func settingsOfUV() []byte {
+	dir := cmp.Or(os.Getenv("XDG_CONFIG_HOME"), os.Getenv("APPDATA"), config.ExpandHome("~/.config"))
+	text, _ := os.ReadFile(cmp.Or(os.Getenv("UV_CONFIG_FILE"), filepath.Join(dir, "uv", "uv.toml"))) // most people have none
+	return text
 }
 
 // ForLock prepares Fetch and Keep for the definition of a stranger. Its list is not read, because that could name indexes,

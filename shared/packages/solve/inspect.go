@@ -71,7 +71,10 @@ func inspect(file string, pkg packages.Package) (c contents, err error) {
 		}
 		c.Files = int64(len(paths))
 	}
-	if pkg.Kind == packages.Wheel {
+	if pkg.Kind == packages.Archive { // only its build would tell
+		return contents{Bytes: 5 * pkg.Size, Files: 200}, nil
+	}
+	if pkg.Kind == packages.Wheel || pkg.Kind == packages.BuildWheel {
 		wheel, err := zip.OpenReader(file)
 		if err != nil {
 			return c, err

@@ -34,12 +34,12 @@ type provision struct {
 	stub  string // the path of a wheel with its metadata
 }
 
-// choose returns the wheels that uv would install, in the cache. If a source archive cannot be built, its package is
-// limited to the versions that have wheels.
+// choose returns the wheels that uv would install, in the cache. If a source archive is neither built here nor left to the
+// site, its package is limited to the versions that have wheels.
 func (r *resolution) choose(ctx context.Context) ([]choice, error) {
 	var pins []pin
 	for _, pkg := range r.locked(r.draft.Platform) {
-		if pkg.Kind == packages.Wheel && pkg.Source == "" {
+		if pkg.IsFromPip() && pkg.Source == "" {
 			pins = append(pins, pin{name: pkg.Name, version: pkg.Version})
 		}
 	}
@@ -77,7 +77,7 @@ func (r *resolution) options() (options []string) {
 	return options
 }
 
-// get brings the packages that conda does not install into the cache, as wheels.
+// get brings the packages that conda does not install into the cache, as wheels or as archives for the site.
 func (r *resolution) get(ctx context.Context, chosen []choice) (wheels []choice, err error) {
 	for _, c := range chosen {
 		if p, isProvided := r.inConda[c.Name]; isProvided && c.File == filepath.Base(p.stub) && c.Version == p.Version {
@@ -154,7 +154,7 @@ func (r *resolution) report(c choice) {
 // errUnlisted can mean that a list has the hashes for only one Python.
 var errUnlisted = errors.New("which is not listed with --hash")
 
-// getWheel brings a package of an index into the cache. A source archive is replaced by its wheel.
+// getWheel brings a package of an index into the cache. A source archive of pure Python is replaced by its wheel.
 func (p *Project) getWheel(ctx context.Context, e *packages.Environment, c *choice) (err error) {
 	if repository.MatchString(c.url) {
 		c.Package, err = p.wheelOf(ctx, e, wanted.Requirement{Source: c.url, Where: "the dependency " + c.Name})

@@ -106,7 +106,7 @@ func hasOnly(wheel string, sums map[string]string) bool {
 	})
 }
 
-// wheelOf returns the wheel of a requirement with a Source, in the cache.
+// wheelOf returns the wheel of a requirement with a Source, or the archive that the site builds, in the cache.
 func (p *Project) wheelOf(
 	ctx context.Context, e *packages.Environment, r wanted.Requirement,
 ) (pkg packages.Package, err error) {
@@ -128,7 +128,7 @@ func (p *Project) wheelOf(
 		return pkg, fmt.Errorf("%w; give a directory or wheel on this machine, or the package's name in an index", err)
 	}
 	for _, old := range p.locked(e.Platform) {
-		if old.Source == source && p.has(old.SHA256) {
+		if old.Source == source && p.has(old.SHA256) && (old.Kind == packages.Wheel || !p.NoBuilds) {
 			return old, nil
 		}
 	}
@@ -151,7 +151,7 @@ func (p *Project) wheelOf(
 		return pkg, err
 	}
 	source, sums, err := p.fingerprint(r) // a build can write a file with the version
-	if pkg.Channel, pkg.Source = fromLocal, source; isFolder && !hasOnly(p.Path(pkg), sums) {
+	if pkg.Channel, pkg.Source = fromLocal, source; isFolder && pkg.Kind == packages.Wheel && !hasOnly(p.Path(pkg), sums) {
 		pkg.Source = alwaysBuilt
 	}
 	return pkg, err
@@ -159,7 +159,8 @@ func (p *Project) wheelOf(
 
 var repository = regexp.MustCompile(`^(git|hg|svn)\+`)
 
-// asWheel describes a wheel of the cache, or builds one from a source archive there.
+// asWheel describes a wheel of the cache, or builds one from a source archive there. An archive with compiled code
+// stays as it is.
 func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg packages.Package) (packages.Package, error) {
 	if m := wheelName.FindStringSubmatch(pkg.File); m != nil {
 		pkg.Kind, pkg.Name, pkg.Version = packages.Wheel, packages.Normal(m[1]), m[2]
@@ -169,8 +170,8 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 		return pkg, fmt.Errorf("%q is not a valid wheel file name; rename the file to the name that it was built with", pkg.File)
 	}
 	for _, old := range p.locked(e.Platform) {
-		if old.Channel == fromLocal && old.Source == "" && old.Name == pkg.Name && old.Version == pkg.Version &&
-			p.has(old.SHA256) {
+		isBuiltHere := old.Kind == packages.Wheel && old.Channel == fromLocal && old.Source == ""
+		if isBuiltHere && old.Name == pkg.Name && old.Version == pkg.Version && p.has(old.SHA256) {
 			return old, nil
 		}
 	}
@@ -183,8 +184,18 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 	if err := copyFile(archive, p.Path(pkg)); err != nil {
 		return pkg, err
 	}
+	why := forList
 	if pkg.Channel == fromIndex {
-		return p.build(ctx, e, archive, forIndex)
+		why = forIndex
 	}
-	return p.build(ctx, e, archive, forList)
+
+	wheel, err := p.buildPure(ctx, e, archive, why, pkg.SHA256)
+	if !errors.Is(err, errCompiled) {
+		return wheel, err
+	}
+	pkg.Kind = packages.Archive
+	if why == forIndex {
+		return pkg, nil
+	}
+	return p.nameArchive(ctx, e, pkg, archive)
 }
