@@ -44,7 +44,7 @@ func listsWith(list wanted.List, locked []packages.Package, more []wanted.Requir
 	list.Notes = nil
 	usesIndex := false
 	for _, pkg := range locked {
-		if pkg.Kind == packages.Wheel && pkg.Source == "" {
+		if pkg.IsFromPip() && pkg.Source == "" {
 			list.Constraints = append(list.Constraints, wanted.Requirement{Text: pkg.Name + "==" + pkg.Version})
 			usesIndex = true
 		}

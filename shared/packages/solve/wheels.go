@@ -82,7 +82,7 @@ func (p *Project) requirements(
 			return nil, nil, err
 		}
 		extras, markers, _ := strings.Cut(r.Text, ";")
-		if pythonOf(e).rank(pkg.File) > 0 {
+		if pkg.Kind == packages.Archive || pythonOf(e).rank(pkg.File) > 0 {
 			own[pkg.Name] = pkg
 		} else if markers == "" {
 			d.older = pythonOf(e).olderFor(pkg.File)
