@@ -112,10 +112,14 @@ func (p *Project) compile(ctx context.Context, t python, requirements, constrain
 	if len(constraints) > 0 { // uv warns of an empty file
 		options = slices.Concat(options, []string{"--constraints", fileURL(limits)})
 	}
-	out, err := p.uv(ctx, noCompilers, append([]string{
+	args := append([]string{
 		"pip", "compile", in, "--no-header",
 		"--python-version=" + t.version, "--python-platform=" + t.platform(),
-	}, options...)...)
+	}, options...)
+	out, err := p.uv(ctx, noCompilers, args...)
+	if err != nil && !p.NoBuilds && strings.Contains(err.Error(), noCompiler) { // some backends compile for the metadata
+		out, err = p.uv(ctx, nil, args...)
+	}
 	if err == nil || isOfNetwork(err) {
 		return out, err
 	}
