@@ -107,6 +107,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 		Earlier: s.Earlier,
 
 		IsEarlierOwn: s.IsEarlierOwn,
+		NoBuilds:     s.NoBuilds || s.IsForOlderSite,
 	}
 	if !s.IsForOlderSite { // its agent cannot add the sources to PYTHONPATH
 		own.IsEditable = s.hasSources

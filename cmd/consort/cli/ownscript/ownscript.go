@@ -102,6 +102,8 @@ type Script struct {
 	IsEarlierOwn bool
 	// IsForOlderSite turns off the defaults that need definition.LevelFourthRelease.
 	IsForOlderSite bool
+	// NoBuilds takes only versions that have wheels, because source archives need definition.LevelFifthRelease.
+	NoBuilds bool
 
 	SecretValues map[string]string // by the names of their variables
 
