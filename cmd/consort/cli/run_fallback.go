@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/selection"
@@ -59,6 +60,9 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 	if again := r.fitStreams(answers, err); again != nil {
 		return again
 	}
+	if again := r.fitBuilds(answers, err); again != nil {
+		return again
+	}
 	if refusal := r.refuseOlderForParts(answers, err); refusal != nil {
 		return refusal
 	}
@@ -82,6 +86,33 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 		}
 	}
 	return nil
+}
+
+// whatIsTooOld names the program that keeps the job from all sites, or returns "".
+func whatIsTooOld(answers *userapi.SiteAnswers, err error) string {
+	if isTooNewForServer(err) {
+		return "the server"
+	}
+	if err != nil || slices.ContainsFunc(answers.Sites, mayRun) {
+		return ""
+	}
+	if old := slices.IndexFunc(answers.Sites, needsNewerAgent); old >= 0 {
+		return "the agent of " + answers.Sites[old].Site
+	}
+	return ""
+}
+
+// fitBuilds gives up the source archives of the lock.
+func (r *scriptRun) fitBuilds(answers *userapi.SiteAnswers, err error) error {
+	what := whatIsTooOld(answers, err)
+	archives := r.project.Bundle.Definition.Lock.Archives()
+	if what == "" || archives == nil || r.script.NoBuilds {
+		return nil
+	}
+	r.script.NoBuilds = true
+	r.insist("Warning: %s needs an upgrade to build %s from source. Until then, only versions that have wheels are used.",
+		what, strings.Join(archives, ", "))
+	return errScriptChanged
 }
 
 func (r *scriptRun) fitOlder(what string) error {

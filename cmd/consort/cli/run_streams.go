@@ -66,16 +66,9 @@ func (r *scriptRun) forgetOutputWithoutInput(origin *receive.Origin) {
 
 // fitStreams gives up the streams if the server, or each site that could run the job, is too old for them.
 func (r *scriptRun) fitStreams(answers *userapi.SiteAnswers, err error) error {
-	what := "the server"
-	if !isTooNewForServer(err) {
-		if err != nil || slices.ContainsFunc(answers.Sites, mayRun) {
-			return nil
-		}
-		old := slices.IndexFunc(answers.Sites, needsNewerAgent)
-		if old < 0 {
-			return nil
-		}
-		what = "the agent of " + answers.Sites[old].Site
+	what := whatIsTooOld(answers, err)
+	if what == "" {
+		return nil
 	}
 
 	typed := r.script.LeaveOutStreams()
