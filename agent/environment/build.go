@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"path/filepath"
+	"strings"
 
 	"consort/agent/jobfile"
 	"consort/shared/packages"
@@ -14,6 +15,11 @@ var buildScript []byte
 
 // buildFailed is the exit status of build.py for an archive that does not compile.
 const buildFailed = 65
+
+// lastBuild returns the part of an installation's log that is about the last archive.
+func lastBuild(log string) string {
+	return log[max(0, strings.LastIndex(log, "consort: building ")):]
+}
 
 // placeBuilds writes what install.sh needs to build the source archives, if there are any.
 func (r *Request) placeBuilds(dir string) error {

@@ -57,7 +57,7 @@ def first_error(log: str) -> str:
     """Return the compiler's first error, or else the last exception of the build script."""
     lines = [line.strip() for line in log.splitlines()]
     of_compiler = [line for line in lines if re.search(r":\d+: (fatal )?error:|^Error:|cannot find -l", line)]
-    of_script = [line for line in lines if re.match(r"\w+(Error|Exception):|error: (?!subprocess|metadata|failed-)", line)]
+    of_script = [line for line in lines if re.match(r"\w+Error:|error: (?!subprocess|metadata|failed-)", line)]
     return (of_compiler[:1] + of_script[-1:] + ["the log has the messages of the build"])[0]
 
 
@@ -70,11 +70,11 @@ def build(name: str, archive: str) -> Path:
     if requirements:
         subprocess.run([python, *INSTALL, *requirements], check=True)
 
-    print(f"Building {archive}", flush=True)
+    print(f"consort: building {archive}", flush=True)
     wheels = TMP / "wheels" / name
-    command = [python, "-m", "pip", "wheel", "--no-build-isolation", "--use-pep517", *OFFLINE, "--wheel-dir", str(wheels)]
+    command = [python, "-m", "pip", "wheel", "--no-build-isolation", "--use-pep517", *OFFLINE]
     result = subprocess.run(
-        [*command, str(TMP / "files" / archive)],
+        [*command, "--wheel-dir", str(wheels), str(TMP / "files" / archive)],
         env=build_variables(venv),
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -183,6 +183,9 @@ func (r *Request) outcome(in *Installation, end batch.Record) error {
 		f.Problem = cmp.Or(end.Reason, usertext.Shorten(strings.TrimSpace(log[strings.LastIndex(log, "\n")+1:]), 300))
 		f.IsOfBuild = end.ExitCode == buildFailed && end.Reason == ""
 	}
+	if f.IsOfBuild {
+		f.Log = lastBuild(f.Log)
+	}
 	f.Problem = cmp.Or(f.Problem, doubt,
 		strings.TrimSpace(fmt.Sprintf("the installer has not finished (%s) %s", end.Cause, end.Reason)))
 	return f
