@@ -65,6 +65,7 @@ soak-manual: $(TOOLS)/nfpm
 	$(SOAK) ./cmd/consort -soak $(ARGS)
 soak-packages:
 	$(SOAK) -run TestProjects ./shared/packages/solve -soak $(ARGS)
+	$(SOAK) -run TestCompiledPackages ./cmd/consort/scripttest -soak $(ARGS)
 soak-batch:
 	$(SOAK) -p 1 ./agent/batch/slurm ./agent/batch/oar ./cmd/consort-agent -soak $(ARGS)
 soak-faults:
@@ -100,7 +101,8 @@ soak-reads:
 soak-habits:
 	$(SOAK) -run TestHabits ./cmd/consort/scripttest -soak $(ARGS)
 soak-scripts:
-	$(SOAK) -skip 'TestReads|TestHabits|TestMemoryOfProvenance' ./cmd/consort/scripttest -soak -parallel 4 $(ARGS)
+	$(SOAK) -skip 'TestReads|TestHabits|TestMemoryOfProvenance|TestCompiledPackages' ./cmd/consort/scripttest \
+		-soak -parallel 4 $(ARGS)
 
 # Neither Debian nor conda-forge has this S3 server.
 $(TOOLS)/versitygw:
