@@ -49,9 +49,9 @@ func (p *Project) previousLock() *packages.Lock {
 func changedVersions(old, next *packages.Lock) (changed []string) {
 	for _, pkg := range next.Environments[0].ByName() {
 		before := old.For(next.Environments[0].Platform).ByName()
-		i := slices.IndexFunc(before, func(b packages.Package) bool { return b.Is(pkg.Name) || b.Is(pkg.Python) })
+		i := slices.IndexFunc(before, func(b packages.Package) bool { return !b.IsForBuild() && (b.Is(pkg.Name) || b.Is(pkg.Python)) })
 		isKept := slices.ContainsFunc(before, func(b packages.Package) bool { return b.Name == pkg.Name && b.Version == pkg.Version })
-		if i >= 0 && !isKept && before[i].Version != pkg.Version && pkg.Kind != packages.Installer {
+		if i >= 0 && !isKept && before[i].Version != pkg.Version && pkg.Kind != packages.Installer && !pkg.IsForBuild() {
 			changed = append(changed, pkg.Name+" "+before[i].Version+" to "+pkg.Version)
 		}
 	}

@@ -10,6 +10,7 @@
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
 //   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go, micromamba.go:
 //     the programs
+//   - archive.go: the source archives that sites build; toolchain.go: their compilers and build requirements
 package solve
 
 import (
@@ -51,6 +52,9 @@ type Project struct {
 	IsEditable func(dir string) bool // reports whether jobs receive a folder, given by its absolute path
 	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
 	HashImage func(path string) (sha256 string, size int64, err error)
+
+	// NoBuilds is for a server or agent that cannot build source archives. The lock then has only wheels.
+	NoBuilds bool
 
 	// IsEarlierOwn means that this machine has signed Earlier. Otherwise its lock is used only if the cache has the same.
 	IsEarlierOwn bool
@@ -290,7 +294,7 @@ func (p *Project) locked(platform string) []packages.Package {
 		return all
 	}
 	all = slices.DeleteFunc(all, func(pkg packages.Package) bool {
-		return pkg.Kind != packages.Wheel && pkg.Name != "python" && !isNamed(p.list.Conda, pkg.Name)
+		return !pkg.IsFromPip() && pkg.Name != "python" && !isNamed(p.list.Conda, pkg.Name)
 	})
 	for i := range all {
 		all[i].Build = ""
