@@ -13,10 +13,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
-	"consort/shared/config"
 	"consort/shared/ids"
 	"consort/shared/packages"
 	"consort/shared/packages/wanted"
@@ -105,12 +103,14 @@ func (p *Project) download(ctx context.Context, c *choice) error {
 	p.notef("Downloading %s.", c.File)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
 	if err != nil {
-		return err
+		return fmt.Errorf("download %s: its URL is not valid", c.File)
 	}
 	req.Header.Set("Accept-Encoding", "identity")
 	req.URL.User = cmp.Or(req.URL.User, p.loginFor(req.URL))
 	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
+	if failure, is := errors.AsType[*url.Error](err); is { // its text has the URL, which may have a token
+		return fmt.Errorf("download %s from %s: %w", c.File, req.URL.Host, failure.Err)
+	} else if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
@@ -119,29 +119,6 @@ func (p *Project) download(ctx context.Context, c *choice) error {
 			c.File, req.URL.Host, resp.Status)
 	}
 	return p.Keep(&c.Package, resp.Body)
-}
-
-// loginFor returns the login in the URL of an index at the same server, or in .netrc, or nil. uv prints URLs without it.
-func (p *Project) loginFor(file *url.URL) *url.Userinfo {
-	indexes := strings.Fields(os.ExpandEnv("$UV_DEFAULT_INDEX $UV_INDEX $UV_INDEX_URL $UV_EXTRA_INDEX_URL"))
-	for _, text := range slices.Concat(cmp.Or(p.tools, new(tools)).options, indexes) {
-		u, err := url.Parse(text[max(0, strings.Index(text, "http")):])
-		if err == nil && u.User != nil && u.Scheme == file.Scheme && u.Host == file.Host {
-			return u.User
-		}
-	}
-	text, _ := os.ReadFile(cmp.Or(os.Getenv("NETRC"), config.ExpandHome("~/.netrc"))) // most people have none
-	entry, words := map[string]string{}, strings.Fields(string(text))
-	for i := 0; i+1 < len(words); i++ {
-		if words[i] == "machine" || words[i] == "default" {
-			clear(entry)
-		}
-		entry[words[i]] = strings.Trim(words[i+1], `"`)
-		if entry["machine"] == file.Hostname() && entry["login"] != "" && entry["password"] != "" {
-			return url.UserPassword(entry["login"], entry["password"])
-		}
-	}
-	return nil
 }
 
 func fileURL(path string) string {

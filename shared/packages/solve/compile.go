@@ -9,14 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pelletier/go-toml/v2"
-
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/packages/wanted"
 )
 
-// constraints keeps the version of each conda package that the list names, and of the others for which stays is true.
+// constraints keeps the version of each conda package whose version the list states, and of the others for which
+// stays is true.
 func (r *resolution) constraints(pins []pin, stays func(provision) bool) (lines []string) {
 	for _, c := range r.list.Constraints {
 		lines = append(lines, c.Text)
@@ -25,14 +24,56 @@ func (r *resolution) constraints(pins []pin, stays func(provision) bool) (lines 
 		lines = append(lines, pin.name+"=="+pin.version)
 	}
 	for name, p := range r.inConda {
-		if isNamed(r.list.Conda, p.conda) || isNamed(r.list.Conda, name) || stays(p) {
+		if r.statesVersion(p) || stays(p) {
 			lines = append(lines, name+" @ "+fileURL(p.stub))
 		}
 	}
 	return lines
 }
 
+func (r *resolution) statesVersion(p provision) bool {
+	return slices.ContainsFunc(r.list.Conda, func(listed wanted.Requirement) bool {
+		name := packages.NameIn(listed.Text)
+		return (name == p.conda || name == p.Name) && listed.HasVersion()
+	})
+}
+
+// solveInstalled keeps the versions of an environment, whatever its packages require of each other.
+func (r *resolution) solveInstalled(ctx context.Context, pins []pin) ([]choice, error) {
+	if r.list.IsComplete {
+		return r.solveWith(ctx, pins, append(r.options(), "--no-deps"))
+	}
+	chosen, err := r.solveWith(ctx, pins, r.options())
+	if !isConflict(err) {
+		return chosen, err
+	}
+
+	// Overrides come second, because they also drop the extras that packages ask of each other.
+	lines := slices.Clone(r.lines)
+	for name, p := range r.inConda {
+		if r.statesVersion(p) {
+			lines = append(lines, name+" @ "+fileURL(p.stub))
+		}
+	}
+	file := filepath.Join(r.dir, "overrides.txt")
+	if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
+		return nil, err
+	}
+	return r.solveWith(ctx, pins, append(r.options(), "--overrides", fileURL(file)))
+}
+
+// withFile adds the user's own file to the options of uv.
+func (r *resolution) withFile(options []string) []string {
+	if r.list.File == "" {
+		return options
+	}
+	return append([]string{r.path(r.list.File)}, options...)
+}
+
 func (r *resolution) solve(ctx context.Context, pins []pin) ([]choice, error) {
+	if r.list.IsInstalled {
+		return r.solveInstalled(ctx, pins)
+	}
 	if slices.Contains(r.list.OnlyWheels, wanted.AllPackages) {
 		if chosen, err := r.solveWith(ctx, pins, []string{onlyBinary + wanted.AllPackages}); !isConflict(err) {
 			return chosen, err
@@ -49,7 +90,7 @@ func (r *resolution) solveWith(ctx context.Context, pins []pin, options []string
 	}
 
 	constraints := r.constraints(pins, func(p provision) bool { return cmp.Or(versions[p.Name], p.Version) == p.Version })
-	chosen, err := r.solveWheels(ctx, &r.draft.Environment, r.lines, constraints, options...)
+	chosen, err := r.solveWheels(ctx, &r.draft.Environment, r.lines, constraints, r.withFile(options)...)
 	if err != nil {
 		return nil, cmp.Or(first, err)
 	}
@@ -67,7 +108,7 @@ func (r *resolution) preferringConda(ctx context.Context, t python, pins []pin, 
 		return nil, err
 	}
 
-	options = slices.Concat(options, []string{"--output-file", file, "--no-annotate", "--find-links", fileURL(r.dir)})
+	options = slices.Concat(r.withFile(options), []string{"--output-file", file, "--no-annotate", "--find-links", fileURL(r.dir)})
 	out, err := r.compile(ctx, t, r.lines, r.constraints(pins, func(provision) bool { return false }), options...)
 	versions := map[string]string{}
 	for _, word := range strings.Fields(string(out)) {
@@ -131,48 +172,4 @@ func (p *Project) compile(ctx context.Context, t python, requirements, constrain
 		return nil, &conflict{err.Error()}
 	}
 	return nil, err
-}
-
-// readPylock reads the format of PEP 751.
-func (p *Project) readPylock(text []byte, target python) (all []choice, err error) {
-	type file struct {
-		Name, URL, Path string
-		Hashes          struct{ SHA256 string }
-	}
-	var doc struct {
-		Packages []struct {
-			Name, Version  string
-			Wheels         []file
-			Archive, Sdist file
-			VCS            struct {
-				Type, URL, Subdirectory string
-				Commit                  string `toml:"commit-id"`
-			}
-		}
-	}
-	if err := toml.Unmarshal(text, &doc); err != nil {
-		return nil, fmt.Errorf("read the output of uv: %w", err)
-	}
-	for _, pkg := range doc.Packages {
-		if vcs := pkg.VCS; vcs.URL != "" {
-			address := fmt.Sprintf("%s+%s@%s#subdirectory=%s", vcs.Type, vcs.URL, vcs.Commit, vcs.Subdirectory)
-			all = append(all, choice{packages.Package{Name: pkg.Name}, strings.TrimSuffix(address, "#subdirectory=")})
-			continue
-		}
-		best := cmp.Or(pkg.Archive, pkg.Sdist)
-		name := func(f file) string { return cmp.Or(f.Name, fileName(cmp.Or(f.URL, f.Path))) }
-		for _, f := range pkg.Wheels {
-			if target.rank(name(f)) > target.rank(name(best)) {
-				best = f
-			}
-		}
-		if best.URL+best.Path == "" {
-			return nil, &conflict{fmt.Sprintf("%s %s has no wheel for %s; %s", pkg.Name, pkg.Version, target, p.compiledAdvice())}
-		}
-		all = append(all, choice{url: cmp.Or(best.URL, fileURL(p.path(best.Path))), Package: packages.Package{
-			Kind: packages.Wheel, Name: pkg.Name, Version: pkg.Version, Channel: fromIndex, File: name(best),
-			SHA256: best.Hashes.SHA256,
-		}})
-	}
-	return all, nil
 }

@@ -54,7 +54,7 @@ func listsWith(list wanted.List, locked []packages.Package, more []wanted.Requir
 	fromConda.Conda = slices.Concat(list.Conda, more)
 	fromPip := list
 	fromPip.Pip = slices.Concat(list.Pip, more)
-	if usesIndex {
+	if usesIndex || list.UV != nil {
 		return []wanted.List{fromPip, fromConda}
 	}
 	return []wanted.List{fromConda, fromPip}

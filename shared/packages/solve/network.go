@@ -21,7 +21,7 @@ var (
 	failedDownload = lazyregexp.New(`Download error \(\d+\) ([^\[\n]+) \[(http\S+)\]`)
 )
 
-// shortenUnreachable returns other errors of uv and micromamba as they are.
+// shortenUnreachable returns other errors of uv and micromamba without the logins in their URLs.
 func shortenUnreachable(err error) error {
 	if err == nil {
 		return nil
@@ -32,8 +32,15 @@ func shortenUnreachable(err error) error {
 	if m := failedDownload.FindStringSubmatch(err.Error()); m != nil {
 		return &unreachableError{what: "conda channel", host: hostOf(m[2]), cause: m[1]}
 	}
+	if text := withoutLogins(err.Error()); text != err.Error() {
+		return errors.New(text)
+	}
 	return err
 }
+
+var loginInURL = lazyregexp.New(`(https?://)[^/\s]+@`)
+
+func withoutLogins(text string) string { return loginInURL.ReplaceAllString(text, "$1") }
 
 // hostOf leaves out the parts of a URL that can have a token.
 func hostOf(address string) string {

@@ -24,9 +24,16 @@ func TestProjects(t *testing.T) {
 	for _, part := range []struct {
 		name string
 		test func(*author)
-	}{{"versions", testVersions}, {"steps", testSteps}, {"editable", testEditable}, {"code", testWheelsLeaveCondaAlone}} {
+	}{
+		{"versions", testVersions},
+		{"steps", testSteps},
+		{"editable", testEditable},
+		{"code", testWheelsLeaveCondaAlone},
+		{"uv", testFilesOfUV},
+		{"lists", testListsAsTheyAre},
+	} {
 		t.Run(part.name, func(t *testing.T) {
-			testenv.SoakExcept(t, part.name, "steps", "code")
+			testenv.SoakExcept(t, part.name, "steps", "code", "uv")
 			a := newAuthor(t)
 			a.cache = cache
 			part.test(a)

@@ -206,8 +206,9 @@ func testWheelsLeaveCondaAlone(a *author) {
 	a.releaseWheel("py-base", "2", "")
 	a.releaseWheel("walk", "1", "Requires-Dist: py-base\n")
 	a.releaseWheel("walk", "3", "Requires-Dist: py-base>=2\n")
-	a.want("conda = ['base']\npip = ['walk']", nil, "base1 walk1")
-	a.refuses("conda = ['base']\npip = ['walk>2']", "py-base>=2.*definition.toml:9: walk>2")
+	a.want("conda = ['base']\npip = ['walk']", nil, "base1 py-base2 walk3")
+	a.want("conda = ['base=1']\npip = ['walk']", nil, "base1 walk1")
+	a.refuses("conda = ['base=1']\npip = ['walk>2']", "py-base>=2.*definition.toml:9: walk>2")
 
 	a.releaseWheel("walk", "2", "")
 	a.pack(a.served+"/simple/old/old-1.tar.gz", map[string]string{
@@ -215,7 +216,7 @@ func testWheelsLeaveCondaAlone(a *author) {
 	})
 	a.write(a.dir+"/my lib/pyproject.toml", "project = { name = 'mine', version = '4' }")
 	a.write(a.dir+"/my lib/mine.py", "")
-	const all = "conda = ['base']\npip = ['walk', 'old', './my lib']"
+	const all = "conda = ['base=1']\npip = ['walk', 'old', './my lib']"
 	a.want(all, nil, "base1 mine4 old1 walk1")
 	a.write(a.dir+"/my lib/notes.txt", "not in the wheel")
 	defer syscall.Umask(syscall.Umask(0o002))

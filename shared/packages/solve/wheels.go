@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
@@ -17,7 +18,7 @@ const (
 	fromLocal = packages.LocalChannel
 )
 
-// addWheels adds the packages of pip. None replaces a conda package that the list names.
+// addWheels adds the packages of pip. None replaces a conda package whose version the list states.
 func (p *Project) addWheels(ctx context.Context, d *draft, provided []provision) error {
 	dir, err := p.scratch()
 	if err != nil {
@@ -25,11 +26,23 @@ func (p *Project) addWheels(ctx context.Context, d *draft, provided []provision)
 	}
 	defer os.RemoveAll(dir)
 	r := &resolution{Project: p, draft: d, target: pythonOf(&d.Environment), dir: dir, inConda: map[string]provision{}}
+	if p.list.UV != nil {
+		if err := p.openTools(ctx, r.target); err != nil {
+			return err
+		}
+		if d.older, err = r.olderPython(ctx, false); err != nil {
+			return err
+		}
+		return r.addExported(ctx)
+	}
 	if err := r.prepare(ctx, provided); err != nil {
 		return err
 	}
 
 	chosen, failure := r.choose(ctx)
+	if failure != nil && p.list.File != "" && isOfSyntax(failure) {
+		return r.addWithoutFile(ctx, provided, failure)
+	}
 	if failure != nil && !isFinal(failure) {
 		return failure
 	}
@@ -37,9 +50,16 @@ func (p *Project) addWheels(ctx context.Context, d *draft, provided []provision)
 		return err
 	}
 	if failure != nil {
+		if order := r.indexOrder(); order != "" && isConflict(failure) {
+			failure = fmt.Errorf("%w\n%s", failure, order)
+		}
 		return r.explain(failure)
 	}
 
+	isFirstPlatform := slices.Index(p.Bundle.Definition.Packages.Platforms, d.Platform) <= 0
+	if order := r.indexOrder(); order != "" && isFirstPlatform {
+		d.notes = append(d.notes, order)
+	}
 	for _, c := range chosen {
 		r.report(c)
 		if _, err := p.add(&d.Environment, c.Package); err != nil {
@@ -49,14 +69,34 @@ func (p *Project) addWheels(ctx context.Context, d *draft, provided []provision)
 	return nil
 }
 
+var ofSyntax = lazyregexp.New(`^uv\S*: (?:warning: .*\n)*error: (?:Unexpected|Expected|Couldn't parse|Error parsing|Failed to parse|Unsupported)`)
+
+func isOfSyntax(err error) bool { return ofSyntax.MatchString(err.Error()) }
+
+// addWithoutFile gives uv the entries as lines, because pip reads some files that uv cannot read.
+func (r *resolution) addWithoutFile(ctx context.Context, provided []provision, withFile error) error {
+	list := *r.list
+	list.File = ""
+	r.list = &list
+	err := r.addWheels(ctx, r.draft, provided)
+	if err != nil && isOfSyntax(err) {
+		return withFile // it names the user's line
+	}
+	return err
+}
+
 // prepare writes the wheels that uv finds in no index.
 func (r *resolution) prepare(ctx context.Context, provided []provision) (err error) {
 	if r.lines, r.own, err = r.requirements(ctx, r.draft, r.dir); err != nil {
 		return err
 	}
 	for _, p := range slices.Backward(provided) {
-		if _, isOwn := r.own[p.Name]; isOwn {
+		_, isOwn := r.own[p.Name]
+		if isOwn && r.statesVersion(p) {
 			return fmt.Errorf("%s is listed under both pip and conda; remove it from one of the lists", p.Name)
+		}
+		if isOwn {
+			continue
 		}
 		if p.stub, err = p.writeWheel(r.dir); err != nil {
 			return err
@@ -66,13 +106,19 @@ func (r *resolution) prepare(ctx context.Context, provided []provision) (err err
 	return r.openTools(ctx, r.target)
 }
 
-// requirements returns the lines for uv, and by their names the wheels of those that are files, folders or URLs.
+// requirements returns the lines that uv gets besides the list's File, and by their names the wheels of those that are
+// files, folders or URLs.
 func (p *Project) requirements(
 	ctx context.Context, d *draft, dir string,
 ) (lines []string, own map[string]packages.Package, err error) {
 	e := &d.Environment
 	own = map[string]packages.Package{}
-	for _, r := range p.list.Pip {
+	entries := p.list.Pip
+	if p.list.File != "" {
+		entries = entries[p.list.InFile:]
+	}
+	lines = slices.Clone(p.list.Verbatim)
+	for _, r := range entries {
 		if r.Source == "" {
 			lines = append(lines, r.Text)
 			continue

@@ -52,6 +52,12 @@ func (r *reader) addConda(at place, text string, isForeign bool) {
 	}
 }
 
+// HasVersion reports whether a conda package is named with a version or a build.
+func (r Requirement) HasVersion() bool {
+	_, rest, _ := strings.Cut(r.Text[strings.LastIndex(r.Text, ":")+1:], packages.NameIn(r.Text))
+	return r.Preferred != "" || strings.Trim(rest, " =*") != ""
+}
+
 // CutBuild splits a conda package of an export into NAME==VERSION and its build. Other entries have no build.
 func (r Requirement) CutBuild() (version, build string) {
 	if m := exported.FindStringSubmatch(r.Text); m != nil {

@@ -28,9 +28,6 @@ func OfScript(script string, read ReadFile) (from string, list *List, err error)
 	return files[i], &r.List, r.errs.Err()
 }
 
-// ExportMark begins an environment.yml that stands for a file of another kind, such as uv.lock.
-const ExportMark = "# exported by consort run\n"
-
 // OfFile returns the list in a file for "consort run". After a mistake, the list has the entries that could be read.
 func OfFile(file string, read ReadFile) (*List, error) {
 	d := &definition.Definition{Packages: &packages.Table{From: file}, Script: new(definition.Script)}

@@ -37,7 +37,8 @@ func FuzzRequirements(f *testing.F) {
 			}
 
 			for _, r := range slices.Concat(list.Conda, list.Pip, list.Constraints) {
-				if strings.HasPrefix(r.Text, "-") || strings.ContainsAny(r.Text, "\r\n\x00") {
+				isOption := strings.HasPrefix(r.Text, "-") && !strings.HasPrefix(r.Text, "-r http")
+				if isOption || strings.ContainsAny(r.Text, "\r\n\x00") {
 					t.Errorf("%s: accepted %+v, want one line that is no option", file, r)
 				}
 				if r.Source+r.Text == "" || r.Where == "" {

@@ -2,15 +2,14 @@ package wanted
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
+	"errors"
+	"io/fs"
 	"net/url"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
-	"consort/shared/config"
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/usertext"
@@ -20,8 +19,9 @@ var (
 	comment    = lazyregexp.New(`(^|\s)#.*`)
 	hashOption = lazyregexp.New(`\s+--hash[= ]\s*sha256:([0-9a-f]{64})`)
 	option     = regexp.MustCompile(`^(--[a-z-]+|-[a-z])[= ]?\s*(.*)$`)
-	byName     = lazyregexp.New(`^[A-Za-z0-9][\w.-]*\s*(\[[\w\s,.-]*\])?\s*` +
-		`\(?((===?|[<>]=?|[!~]=)\s*[\w.*+!-]+[\s,]*)*\)?\s*(;.*)?$`)
+	otherHash  = lazyregexp.New(`\s+--hash[= ]\s*\w+:\w+`)
+	// byName leaves all but the start of a requirement to uv.
+	byName = lazyregexp.New(`^[A-Za-z0-9][\w.-]*\s*($|==|[\[(<>~!;@])|^[\w.-]*\$\{`)
 	// bySource has extras, a path or URL, extras again, and markers.
 	bySource = lazyregexp.New(`^(?:[\w.-]+\s*(\[[^]]*\])?\s*@\s*)?([^;]+?)(\[[^]]*\])?\s*(;.*)?$`)
 	isSource = lazyregexp.New(`^\.|[/\\]|\.(whl|zip|tar\.gz)$`)
@@ -57,6 +57,10 @@ func (r *reader) addPip(at place, text string, into *[]Requirement) {
 	for _, m := range hashOption.FindAllStringSubmatch(text, -1) {
 		req.Hashes = append(req.Hashes, m[1])
 	}
+	if otherHash.MatchString(req.Text) {
+		req.Text = otherHash.ReplaceAllString(req.Text, "")
+		r.Notes = append(r.Notes, at.String()+": only hashes of the kind sha256 are checked")
+	}
 	name := packages.NameIn(req.Text)
 	flag, source := option.FindStringSubmatch(req.Text), bySource.FindStringSubmatch(req.Text)
 	switch {
@@ -64,12 +68,13 @@ func (r *reader) addPip(at place, text string, into *[]Requirement) {
 		r.refuse(at, "%.60q must be one line of text; write each requirement as a separate entry", req.Text)
 	case flag != nil:
 		r.addOption(at, flag[1], strings.Trim(flag[2], `"'`), into)
-	case source != nil && buildFolder.MatchString(source[2]):
+	case source != nil && buildFolder.MatchString(source[2]) && r.lacks(LocalPath(source[2])):
 		r.refuse(at, "%s points to the temporary directory in which conda built the package; create the "+
 			"requirements file again with: pip list --format=freeze", name)
 	case source != nil && isSource.MatchString(source[2]) && into == &r.Pip:
 		req.Source, req.Text = at.resolve(LocalPath(source[2])), source[1]+source[3]+source[4]
 		*into = append(*into, req)
+		r.isAdapted = true // uv gets a wheel in its place
 	case !byName.MatchString(req.Text):
 		r.refuse(at, `%.60q is not a requirement such as "emcee", "emcee==3.1.6" or "./mylib"`, req.Text)
 	case name == "python":
@@ -77,11 +82,17 @@ func (r *reader) addPip(at place, text string, into *[]Requirement) {
 			"remove the line, and write the version into the file .python-version"))
 	case otherSystem.MatchString(name) && strings.HasPrefix(name, "py") && !strings.Contains(req.Text, ";"):
 		r.leaveOut(at, name)
+		r.isAdapted = true
 	case ofPip.MatchString(req.Text) && into == &r.Pip:
 		r.Conda = append(r.Conda, Requirement{Text: strings.ReplaceAll(req.Text, " ", ""), Where: req.Where, IsFromPip: true})
 	default:
 		*into = append(*into, req)
 	}
+}
+
+func (r *reader) lacks(file string) bool {
+	_, err := r.read(file)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // AllPackages in List.OnlyWheels allows source archives only if there is no solution without them.
@@ -124,12 +135,22 @@ func LocalPath(text string) string {
 }
 
 func (r *reader) addOption(at place, name, value string, into *[]Requirement) {
+	isRemote := strings.HasPrefix(value, "http://") || strings.HasPrefix(value, "https://")
+	switch {
+	case isRemote && (name == "-r" || name == "--requirement") && into == &r.Pip:
+		r.Pip = append(r.Pip, Requirement{Text: "-r " + value, Where: at.String()})
+		return
+	case isRemote && slices.Contains([]string{"-r", "--requirement", "-c", "--constraint"}, name):
+		r.Verbatim = append(r.Verbatim, "-c "+value)
+		return
+	}
+
 	switch name {
 	case "-c", "--constraint":
 		into = &r.Constraints
 		fallthrough
 	case "-r", "--requirement":
-		if file, text, ok := r.open(at, value); ok {
+		if file, text, ok := r.open(at, LocalPath(value)); ok {
 			r.readRequirements(file, text, into)
 		}
 	case "-e", "--editable":
@@ -153,52 +174,9 @@ func (r *reader) addOption(at place, name, value string, into *[]Requirement) {
 		r.OnlyWheels = append(r.OnlyWheels, AllPackages)
 	case "--only-binary":
 		r.OnlyWheels = append(r.OnlyWheels, strings.Fields(strings.ReplaceAll(value, ",", " "))...)
+		r.isAdapted = r.isAdapted || slices.Contains(r.OnlyWheels, AllPackages)
 	case "--require-hashes": // each lock is made like that
 	default:
-		r.refuse(at, "the option %s cannot be used; remove it, or build the wheel yourself and name its file", name)
-	}
-}
-
-var scriptBlock = lazyregexp.New(`(?m)^# /// script[ \t]*\n((?:#.*\n)*?)# ///[ \t]*$`)
-
-// readScript reads the metadata of PEP 723.
-func (r *reader) readScript(file, text string) {
-	blocks := scriptBlock.FindAllStringSubmatchIndex(text, 2)
-	if len(blocks) != 1 {
-		r.refuse(place{file, 1}, `the script needs exactly one block from "# /// script" to "# ///"; or list its `+
-			"dependencies in %s",
-			r.advice("pip", "a requirements.txt"))
-		return
-	}
-	source := []byte(strings.Repeat("\n", strings.Count(text[:blocks[0][2]], "\n"))) // so that lines keep their numbers
-	for line := range strings.Lines(text[blocks[0][2]:blocks[0][3]]) {
-		source = append(source, line[1:]...)
-	}
-	var doc struct {
-		Python       string                    `toml:"requires-python"`
-		Dependencies []string                  `toml:"dependencies"`
-		Tool         map[string]map[string]any `toml:"tool"`
-	}
-	if err := config.Decode(file, source, &doc); err != nil {
-		r.errs = append(r.errs, config.List(err)...)
-		return
-	}
-	positions, _ := config.Locate(source) // Decode has read it
-	at := func(key string) place {
-		line, _ := positions.Find(key)
-		return place{file, line}
-	}
-
-	r.addConda(at("requires-python"), "python"+strings.ReplaceAll(doc.Python, " ", ""), false)
-	for i, text := range doc.Dependencies {
-		r.addPip(at(fmt.Sprintf("dependencies[%d]", i)), text, &r.Pip)
-	}
-	for _, key := range slices.Sorted(maps.Keys(doc.Tool["uv"])) {
-		if date, isText := doc.Tool["uv"][key].(string); isText && key == "exclude-newer" {
-			r.Options = append(r.Options, "--exclude-newer="+date)
-		} else {
-			r.refuse(at("tool.uv."+key), "tool.uv.%.40s is not supported; use a requirements file written by: uv "+
-				"export --script %s", key, file)
-		}
+		r.Verbatim = append(r.Verbatim, strings.TrimSpace(name+" "+value))
 	}
 }

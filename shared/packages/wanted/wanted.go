@@ -1,6 +1,6 @@
 // Package wanted reads which packages an author asks for: from the table [packages], an environment.yml, a
-// requirements.txt, or the metadata of a script (PEP 723). It finds what cannot be used, and leaves the meaning of
-// versions to the solvers.
+// requirements.txt, or the metadata of a script (PEP 723). It identifies a list, finds its local paths and
+// passwords, and leaves the meaning of the entries to the solvers.
 package wanted
 
 import (
@@ -29,6 +29,13 @@ type List struct {
 
 	Variables  map[string]string // of an environment.yml; only a script may have them
 	OnlyWheels []string          // packages whose source archives are not wanted, or AllPackages
+
+	Origin
+	File     string   // a requirements.txt or script that uv can read as it is; empty: uv gets the entries as lines
+	InFile   int      // how many entries at the start of Pip stand for File or UV
+	Verbatim []string // lines with options that only uv knows
+
+	settings string // a fingerprint of [tool.uv] in a script
 }
 
 // Requirement is one entry of a list.
@@ -71,7 +78,8 @@ type reader struct {
 	files          []string // that were read
 	errs           config.Errors
 	bundle         *definition.Bundle
-	bytes, entries int // so far
+	bytes, entries int  // so far
+	isAdapted      bool // uv would not read the files as the List has them
 }
 
 // Limits of a list. A coordinator reads it, too.
@@ -130,6 +138,10 @@ func readList(b *definition.Bundle, read ReadFile) (*List, error) {
 	if table.From != "" {
 		r.readFrom(at("from"), table.From)
 	}
+	r.InFile = len(r.Pip)
+	if r.isAdapted {
+		r.File = ""
+	}
 	for i, text := range table.Conda {
 		r.addConda(at("conda[%d]", i), text, false)
 	}
@@ -155,6 +167,10 @@ func (l *List) fingerprint() string {
 		}
 	}
 	slices.Sort(lines)
+	lines = append(lines, l.Verbatim...)
+	if l.settings != "" {
+		lines = append(lines, l.settings)
+	}
 	return packages.Fingerprint(append(lines, l.Channels...))
 }
 
@@ -162,8 +178,8 @@ func (r *reader) readFrom(at place, name string) {
 	file, text, ok := r.open(at, name)
 	switch ending := strings.ToLower(path.Ext(name)); {
 	case !ok:
-	case strings.HasPrefix(text, ExportMark):
-		r.readEnvironment(file+" (exported)", text)
+	case strings.HasPrefix(text, exportMark) && r.bundle.Definition.Script != nil:
+		r.readExport(file, text)
 	case ending == ".yml" || ending == ".yaml":
 		r.readEnvironment(file, text)
 	case ending == ".py" || strings.HasPrefix(text, "#!") || scriptBlock.MatchString(text):
@@ -175,6 +191,7 @@ func (r *reader) readFrom(at place, name string) {
 	case strings.Contains(text, "# $ conda create --name"):
 		r.readCondaExport(file, text)
 	default:
+		r.File = file
 		r.readRequirements(file, text, &r.Pip)
 	}
 }
@@ -198,7 +215,9 @@ func (r *reader) open(at place, name string) (file, text string, ok bool) {
 	case r.bytes > maxBytes:
 		r.refuse(at, "together with %s, the dependency list is larger than %s", file, config.Size(maxBytes))
 	default:
-		return file, Text(data), true
+		text = Text(data)
+		r.isAdapted = r.isAdapted || text != strings.ReplaceAll(string(data), "\r\n", "\n")
+		return file, text, true
 	}
 	return file, "", false
 }

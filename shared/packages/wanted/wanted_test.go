@@ -56,6 +56,9 @@ func TestLists(t *testing.T) {
 			"numpy~2.2|", "emcee==3.1.6|"},
 		{"fit.py", "# /// script\n# requires-python = \">= 3.11\"\n# dependencies = [\n#   \"emcee<4\",\n# ]\n# ///\nimport emcee\n",
 			"python>=3.11|", "emcee<4|"},
+		{"own.py", "# /// script\n# x = 1\n# dependencies = ['a', 'b']\n# tool.uv.sources.A.path = 'lib'\n# ///", "python|", "liba|b|"},
+		{"uv.txt", "--no-binary six\nsix==${V}\na==1 --hash=sha512:ab\n-r https://example.org/r.txt", "",
+			"six==${V}|a==1|-r https://example.org/r.txt|"},
 	} {
 		utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(c.text)
 		for _, text := range []string{c.text, "\ufeff" + strings.ReplaceAll(c.text, "\n", "\r\n"), utf16} {
@@ -87,7 +90,6 @@ func TestWhatCannotBeUsedHasItsLine(t *testing.T) {
 	for _, c := range []struct{ file, text, want string }{
 		{"r.txt", "emcee\nnumpy @ file:///Users/runner/conda-bld/numpy_17/work", "r.txt:2: .*--format=freeze"},
 		{"r.txt", "\nnumpy=2", "r.txt:2: .*emcee==3.1.6"},
-		{"r.txt", "--no-binary :all:", "r.txt:1: .*build the wheel"},
 		{"r.txt", "# nothing", "definition.toml:7: .*dependency list is empty"},
 		{"e.yml", "dependencies:\n- --rc-file=x", "e.yml:2: .*not a conda package"},
 		{"e.yml", "dependencies: [a]\nvariables: {A: b}", `e.yml:2: .*\[run\]`},
@@ -96,8 +98,7 @@ func TestWhatCannotBeUsedHasItsLine(t *testing.T) {
 		{"r.txt", strings.Repeat("a\n", 500_000), "r.txt:3001: .*more than 3000"},
 		{"e.yml", strings.Repeat("a:\n", 40_000), "e.yml:3001: .*more than 3000"},
 		{"s.py", "import os", "s.py:1: .*/// script"},
-		{"s.py", "\n# /// script\n# dependancies = []\n# ///", "s.py:3"},
-		{"s.py", "# /// script\n# [tool.uv.sources]\n# a = { path = '.' }\n# ///", "s.py:2: .*uv export"},
+		{"s.py", "\n# /// script\n# dependencies = [\n# ///", "s.py:[34]"},
 	} {
 		if _, err := read(t, c.file, map[string]string{c.file: c.text}); !regexp.MustCompile(c.want).MatchString(fmt.Sprint(err)) {
 			t.Errorf("%.80q gives the error %v, want %s", c.text, err, c.want)

@@ -82,9 +82,21 @@ func (s *Script) findDependencies(context.Context) error {
 	case s.whyNoList() == "":
 		d.fallback.Source = lists.Plain(d.project.Adjacent(s.main))
 		d.add(s.searchList())
+		s.warnOfUnusedLock()
 	}
 	d.plans = append(d.plans, d.fallback)
 	return nil
+}
+
+func (s *Script) warnOfUnusedLock() {
+	d := &s.dependencies
+	if !d.hasList {
+		return
+	}
+	if lock := d.project.UVLockNextTo(d.plans[0].File); lock != "" {
+		s.Warnf("Warning: the job gets the packages of %s, not the versions in %s. To use those versions, add "+
+			"--packages %s.", d.plans[0].File, lock, shellword.Quote(lock))
+	}
 }
 
 func (d *dependencies) add(sources []lists.Source) {

@@ -94,6 +94,15 @@ func TestWhichListIsChosen(t *testing.T) {
 	}
 }
 
+func TestUnusedLockOfUV(t *testing.T) {
+	for line, want := range map[string]bool{"a.py": true, "uv run a.py": false} {
+		_, notes := readWithLists(t, Command{Words: strings.Fields(line)}, "requirements.txt", "pyproject.toml", "uv.lock")
+		if strings.Contains(notes.String(), "--packages ../uv.lock") != want {
+			t.Errorf("%s prints %q, want a warning about uv.lock: %t", line, notes, want)
+		}
+	}
+}
+
 func definitionOf(t *testing.T, s *Script) *definition.Bundle {
 	t.Helper()
 	project, err := s.Project(t.Context(), nil)

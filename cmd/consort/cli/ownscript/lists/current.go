@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -54,6 +55,9 @@ func (p *Project) exportCurrent() (*environment, error) {
 	if len(e.Dependencies) == 0 {
 		return nil, fmt.Errorf("%s is neither a conda environment nor a virtual environment; activate another one", prefix)
 	}
+	isOfJobsPlatform := runtime.GOOS == "linux" && (runtime.GOARCH == "amd64") == (p.Platform == packages.X86)
+	e.origin.IsInstalled = true
+	e.origin.IsComplete = isOfJobsPlatform && !venvSeesSystem.MatchString(settings)
 	if venvSeesSystem.MatchString(settings) {
 		p.Notef("Warning: %s also uses the system's packages. The job gets only the packages installed in the "+
 			"environment itself.", prefix)

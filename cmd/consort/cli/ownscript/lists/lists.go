@@ -85,15 +85,19 @@ func (p *Project) Read(ctx context.Context, source Source) (*List, error) {
 		if err != nil {
 			return nil, err
 		}
-		list.Exports[source.File] = append([]byte(wanted.ExportMark), text...)
+		list.Exports[source.File] = wanted.Export(exported.origin, text)
 	}
 
 	list.List, err = wanted.OfFile(source.File, func(file string) ([]byte, error) {
-		list.Files = append(list.Files, file)
-		if text := list.Exports[file]; text != nil {
-			return text, nil
+		text, isExported := list.Exports[file]
+		var err error
+		if !isExported {
+			text, err = p.readFile(file)
 		}
-		return p.readFile(file)
+		if err == nil {
+			list.addFile(file)
+		}
+		return text, err
 	})
 	if err != nil {
 		return nil, err
@@ -132,6 +136,8 @@ type environment struct {
 	Channels     []string          `yaml:"channels,omitempty"`
 	Dependencies []any             `yaml:"dependencies"`
 	Variables    map[string]string `yaml:"variables,omitempty"`
+
+	origin wanted.Origin
 }
 
 func withPip(lines []string) *environment {

@@ -2,13 +2,17 @@ package lists
 
 import (
 	"context"
+	"fmt"
 	"os/exec"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/pelletier/go-toml/v2"
+
 	"consort/shared/packages"
 	"consort/shared/packages/solve"
+	"consort/shared/packages/wanted"
 )
 
 // uvLockOf returns where the lock file of a pyproject.toml would be. The members of a workspace share one.
@@ -26,7 +30,8 @@ func (p *Project) uvLockOf(file string) string {
 	return own
 }
 
-// exportUV asks uv for the locked versions. With --frozen, uv needs no network and writes nothing.
+// exportUV lists the locked versions, which identify the list and show its local packages. With --frozen, uv needs no
+// network and writes nothing. Package solve asks uv for the files.
 func (p *Project) exportUV(ctx context.Context, source Source) (*environment, error) {
 	m, err := p.readManifest(source.manifest)
 	if err != nil {
@@ -53,24 +58,53 @@ func (p *Project) exportUV(ctx context.Context, source Source) (*environment, er
 		return nil, err
 	}
 
+	project := &wanted.UVProject{File: source.manifest, Lock: source.File, Options: p.Launcher.optionsFor(uvTool)}
+	project.Settings = p.settingsOfUV(source, m)
 	lines := entries(string(out))
 	if p.Launcher.has("--frozen") {
-		return withPip(lines), nil
+		project.Options = append(project.Options, "--frozen")
+	} else {
+		lines = m.withDependencies(lines)
+	}
+	if p.Launcher.has("--locked") {
+		project.Options = append(project.Options, "--locked")
 	}
 
-	// A lock file can be older than its manifest. With both, new dependencies are added, and changed ones conflict.
+	e := withPip(lines)
+	e.origin.UV = project
+	return e, nil
+}
+
+// withDependencies adds to the lines of a lock file, which can be older than its manifest.
+func (m *manifest) withDependencies(lines []string) []string {
 	for _, text := range m.Project.Dependencies {
-		name := packages.Normal(packages.NameIn(text))
-		if strings.Contains(text, "@") || m.hasSource(name) {
-			continue
+		if !strings.Contains(text, "@") && !m.hasSource(packages.Normal(packages.NameIn(text))) {
+			lines = append(lines, text)
 		}
-		isLocked := slices.ContainsFunc(lines, func(line string) bool { return packages.NameIn(line) == name })
-		if !isLocked && !strings.Contains(text, ";") {
-			p.Notef("Warning: %s has no version of the package %s. Update that file with: uv lock", source.File, name)
-		}
-		lines = append(lines, text)
 	}
-	return withPip(lines), nil
+	if len(lines) == 0 {
+		return m.Project.Dependencies
+	}
+	return lines
+}
+
+// settingsOfUV returns a fingerprint that changes with each edit that can outdate a lock file.
+func (p *Project) settingsOfUV(source Source, m *manifest) string {
+	all := []any{m.Project.Dependencies, m.Project.Extras, m.Project.Python, m.Groups}
+	for _, file := range []string{source.manifest, nextTo(source.File, pyprojectFile)} {
+		var doc struct{ Tool struct{ UV map[string]any } }
+		_ = toml.Unmarshal([]byte(p.text(file)), &doc) // uv has read it
+		all = append(all, doc.Tool.UV)
+	}
+	return packages.Fingerprint(fmt.Sprint(all))
+}
+
+// UVLockNextTo returns the uv.lock that loses to a requirements.txt, or "".
+func (p *Project) UVLockNextTo(file string) string {
+	if lock := nextTo(file, uvLock); path.Base(file) == pipFile && p.exists(lock) {
+		return lock
+	}
+	return ""
 }
 
 func (m *manifest) hasSource(name string) bool {
