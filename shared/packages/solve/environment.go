@@ -193,6 +193,9 @@ func (p *Project) pinned() (lines []string) {
 // newestWithWheels returns the newest Python up to t for which some requirements have wheels. Those that have wheels for
 // no Python do not count.
 func (p *Project) newestWithWheels(ctx context.Context, t python, requirements []string) (int, error) {
+	if p.list.UV != nil {
+		return p.newestExported(ctx, t)
+	}
 	if len(requirements) == 0 {
 		return t.minor, nil
 	}

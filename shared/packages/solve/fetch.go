@@ -85,7 +85,8 @@ func (p *Project) fetchConda(ctx context.Context, e *packages.Environment, missi
 }
 
 func (p *Project) fetchWheels(ctx context.Context, e *packages.Environment, missing []packages.Package) error {
-	var problems []error
+	missing, err := p.fetchExported(ctx, e, missing)
+	problems := []error{err}
 	options := []string{"--no-deps"}
 	if p.list.Pip == nil { // see ForLock
 		options = append(options, "--only-binary=:all:")

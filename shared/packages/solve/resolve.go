@@ -146,7 +146,7 @@ func (r *resolution) report(c choice) {
 	}
 	if p, isProvided := r.inConda[c.Name]; isProvided {
 		r.draft.replaced = append(r.draft.replaced, pin{name: p.conda, version: c.Version})
-		r.draft.notef("Note: the wheel of %s %s replaces version %s, which conda installs as a dependency.",
+		r.draft.notef("Note: the wheel of %s %s replaces version %s, which conda installs.",
 			c.Name, c.Version, p.Version)
 	}
 }

@@ -31,7 +31,10 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	p.paths = map[string]string{}
 	p.findEditables()
 
-	path := p.sharedPath()
+	path, err := p.pathWithUV(p.sharedPath())
+	if err != nil {
+		return err
+	}
 	turn, err := p.waitForTurn(ctx, path)
 	if err != nil {
 		return err

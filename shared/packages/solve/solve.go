@@ -7,6 +7,7 @@
 //   - environment.go: which Python; resolve.go: which wheels
 //   - editable.go, layout.go, setupfiles.go: packages whose modules come from the job's copy
 //   - conda.go, wheels.go, compile.go: the two solvers; inspect.go: what a package contains; network.go: unreachable servers
+//   - uvlock.go, uvexport.go, pylock.go: the files that uv has locked; indexes.go: their order and logins
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
 //   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go, micromamba.go:
 //     the programs
@@ -65,6 +66,7 @@ type Project struct {
 	tools             *tools
 	glibcOf           map[string]int // what conda packages need, by their file names
 	keepsOnlyVersions bool           // of the locked packages, and not their builds
+	pylock            []pylockEntry  // of list.UV, once uv has exported it
 }
 
 // Update lets packages leave their locked versions.

@@ -72,7 +72,7 @@ func (p *Project) openTools(ctx context.Context, target python) error {
 	}
 	t.minor = target.minor
 	settings, err := p.run(ctx, nil, t.python, "-m", "pip", "config", "list")
-	t.options, p.tools = indexOptions(string(settings), p.list.Options), t
+	t.options, p.tools = indexOptions(string(settings), p.listOptions()), t
 	return err
 }
 
