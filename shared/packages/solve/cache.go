@@ -100,7 +100,7 @@ func (p *Project) download(ctx context.Context, c *choice) error {
 	if strings.HasPrefix(c.url, "file:") {
 		return p.keepFile(&c.Package, wanted.LocalPath(c.url))
 	}
-	p.notef("Downloading %s.", c.File)
+	p.progressf("Downloading %s.", c.File)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
 	if err != nil {
 		return fmt.Errorf("download %s: its URL is not valid", c.File)

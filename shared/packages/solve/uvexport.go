@@ -129,7 +129,7 @@ func (p *Project) exportCopy(ctx context.Context) ([]pylockEntry, error) {
 		if p.list.UV.IsScript {
 			command += " --script " + p.list.UV.File
 		}
-		p.notef("Warning: %s is outdated, so uv has updated a copy, which has %s. Update the file itself with: %s",
+		p.warnf("Warning: %s is outdated, so uv has updated a copy, which has %s. Update the file itself with: %s",
 			p.list.UV.Lock, strings.Join(changed, ", "), command)
 	}
 	return entries, err

@@ -225,8 +225,8 @@ func (p *Project) pathWithUV(ofEntries string) (string, error) {
 
 	file, lock := p.uvPaths()
 	sum, _, _ := hashFile(lock) // a script may have none
-	state := packages.Fingerprint([]any{sum, project.Settings, slices.Contains(project.Options, "--frozen")})
-	own := p.cachedLock([]any{filepath.Base(ofEntries), file, state})
+	state := packages.Fingerprint([]any{sum, project.Settings})
+	own := p.cachedLock([]any{filepath.Base(ofEntries), file, state, project.Options})
 	earlier := readLock(ofEntries)
 	if p.update != nil || exists(own) || earlier == nil || exists(ofEntries+newMark) {
 		return own, nil
@@ -238,8 +238,9 @@ func (p *Project) pathWithUV(ofEntries string) (string, error) {
 	}
 	text, _ := os.ReadFile(lock)
 	for _, pkg := range earlier.All() {
-		if pkg.Channel == fromIndex && !strings.Contains(string(text), pkg.SHA256) && !strings.Contains(string(text), pkg.File) {
-			p.notef("Warning: the existing lock file is kept, although its %s is not in %s. To use the files of %[2]s, "+
+		isOther := !strings.Contains(string(text), pkg.SHA256) && !strings.Contains(string(text), `path = "`+pkg.File)
+		if pkg.Channel == fromIndex && isOther {
+			p.warnf("Warning: the existing lock file is kept, although its %s is not in %s. To use the files of %[2]s, "+
 				"add --update-packages.", pkg.File, project.Lock)
 			break
 		}

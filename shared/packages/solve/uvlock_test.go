@@ -12,8 +12,8 @@ import (
 	"consort/shared/testenv"
 )
 
-// wantStep locks a step, and compares its packages and a part of its notes.
-func (a *author) wantStep(p *Project, want, note string) {
+// wantLocked locks a step, and compares its packages and a part of its notes.
+func (a *author) wantLocked(p *Project, want, note string) {
 	a.Helper()
 	lock, notes := a.lockStep(p)
 	if _, got, _ := strings.Cut(versions(p), " "); got != want || !strings.Contains(notes, note) {
@@ -64,7 +64,7 @@ func testFilesOfUV(a *author) {
 	a.releaseWheel("six", "2", "")
 
 	p := a.step("sub", "../fit.py")
-	a.wantStep(p, "obslib==1 six==1", "")
+	a.wantLocked(p, "obslib==1 six==1", "")
 	sum, _, _ := hashFile(a.served + "/simple/six/six-1-py3-none-any.whl")
 	locked := p.Bundle.Definition.Lock.All()
 	i := slices.IndexFunc(locked, func(pkg packages.Package) bool { return pkg.SHA256 == sum })
@@ -79,7 +79,7 @@ func testFilesOfUV(a *author) {
 	}
 
 	a.write(a.dir+"/fit.py", header(`"new"`))
-	a.wantStep(a.step(".", "fit.py"), "new==1 obslib==1 six==1", "fit.py.lock is outdated")
+	a.wantLocked(a.step(".", "fit.py"), "new==1 obslib==1 six==1", "fit.py.lock is outdated")
 	if after, _ := os.ReadFile(a.dir + "/fit.py.lock"); !bytes.Equal(after, before) {
 		a.Errorf("want fit.py.lock unchanged, got\n%s", after)
 	}
@@ -87,22 +87,22 @@ func testFilesOfUV(a *author) {
 	a.Setenv("PIP_INDEX_URL", strings.Replace(main, "//", "//ada:secret@", 1))
 	p = a.step(".", "fit.py")
 	p.Extra = []string{"more", "six>1"}
-	a.wantStep(p, "more==1 new==1 obslib==1 six==2", "replaces the locked version 1")
+	a.wantLocked(p, "more==1 new==1 obslib==1 six==2", "replaces the locked version 1")
 }
 
 func testListsAsTheyAre(a *author) {
 	a.releaseWheel("six", "2", "")
 	a.releaseSource("six", "2", "")
 	a.write(a.dir+"/source.txt", "--no-binary six\nsix\n")
-	a.wantStep(a.step(".", "source.txt"), "six==2", "Building a wheel from six-2.tar.gz")
+	a.wantLocked(a.step(".", "source.txt"), "six==2", "Building a wheel from six-2.tar.gz")
 
 	a.write(a.dir+"/sub/six.txt", "six\n")
 	a.write(a.dir+"/windows.txt", `-r sub\six.txt`)
-	a.wantStep(a.step(".", "windows.txt"), "six==2", "")
+	a.wantLocked(a.step(".", "windows.txt"), "six==2", "")
 
 	_, second := a.secondIndex("six", "1")
 	a.write(a.dir+"/two.txt", "--extra-index-url "+strings.Replace(second, "//", "//ada:secret@", 1)+"\nsix\n")
-	a.wantStep(a.step(".", "two.txt"), "six==1", "UV_INDEX_STRATEGY")
+	a.wantLocked(a.step(".", "two.txt"), "six==1", "UV_INDEX_STRATEGY")
 
 	a.releaseWheel("oldfit", "1", "Requires-Dist: six<2\nRequires-Dist: driver; sys_platform == 'linux'\n")
 	a.releaseWheel("driver", "1", "")
@@ -111,7 +111,7 @@ func testListsAsTheyAre(a *author) {
 		p := a.step(".", "current")
 		origin := wanted.Origin{IsInstalled: true, IsComplete: isComplete}
 		p.Lists = map[string][]byte{"current": wanted.Export(origin, []byte("dependencies: [pip: [oldfit==1, six==2]]"))}
-		a.wantStep(p, want, "")
+		a.wantLocked(p, want, "")
 	}
 }
 
