@@ -150,11 +150,14 @@ func (p *Project) compile(ctx context.Context, t python, requirements, constrain
 		}
 	}
 
-	if len(constraints) > 0 { // uv warns of an empty file
+	if len(requirements) > 0 || p.list.File == "" { // uv warns of an empty file
+		options = append([]string{in}, options...)
+	}
+	if len(constraints) > 0 {
 		options = slices.Concat(options, []string{"--constraints", fileURL(limits)})
 	}
 	out, err := p.uv(ctx, noCompilers, append([]string{
-		"pip", "compile", in, "--no-header",
+		"pip", "compile", "--no-header",
 		"--python-version=" + t.version, "--python-platform=" + t.platform(),
 	}, options...)...)
 	if err == nil || isOfNetwork(err) {

@@ -27,12 +27,20 @@ func (p *Project) exported(ctx context.Context) (entries []pylockEntry, err erro
 	case slices.Contains(project.Options, "--frozen"), slices.Contains(project.Options, "--locked"):
 		entries, err = p.export(ctx, "")
 	default:
-		if entries, err = p.export(ctx, "", "--locked"); err != nil && !isOfNetwork(err) {
-			entries, err = p.exportCopy(ctx)
-		}
+		entries, err = p.exportCurrent(ctx)
 	}
 	p.pylock = entries
 	return entries, err
+}
+
+// exportCurrent needs no network for a lock file that is up to date, be it for uv's indexes or for those of pip.
+func (p *Project) exportCurrent(ctx context.Context) ([]pylockEntry, error) {
+	for _, indexes := range [][]string{nil, p.tools.options} {
+		if entries, err := p.export(ctx, "", append([]string{"--locked", "--offline"}, indexes...)...); err == nil {
+			return entries, nil
+		}
+	}
+	return p.exportCopy(ctx)
 }
 
 // uvPaths returns the absolute paths of the project's file and of its lock file, whether that exists or not.
@@ -113,6 +121,9 @@ func (p *Project) exportCopy(ctx context.Context) ([]pylockEntry, error) {
 	}
 
 	entries, err := p.export(ctx, root)
+	if err != nil && isOfNetwork(err) && p.tools.options != nil { // only pip's settings may name the user's mirror
+		entries, err = p.export(ctx, root, p.tools.options...)
+	}
 	before, _ := os.ReadFile(lock) // uv has read it
 	var changed []string
 	for _, e := range entries {

@@ -173,8 +173,11 @@ func (p *Project) newestExported(ctx context.Context, t python) (int, error) {
 	}
 	for target := t; target.minor >= oldestPython; target = t.series(target.minor - 1) {
 		entries, err := p.exportedFor(ctx, target)
-		if err != nil || !slices.ContainsFunc(entries, needsOlder(target)) {
-			return target.minor, err
+		if err != nil {
+			return 0, err
+		}
+		if !slices.ContainsFunc(entries, needsOlder(target)) {
+			return target.minor, nil
 		}
 	}
 	return t.minor, nil

@@ -84,6 +84,11 @@ func testFilesOfUV(a *author) {
 		a.Errorf("want fit.py.lock unchanged, got\n%s", after)
 	}
 
+	a.write(a.dir+"/typo.py", header(`"absent"`))
+	if err := a.step(".", "typo.py").LockInCache(a.Context(), nil); err == nil || !strings.Contains(err.Error(), "absent") {
+		a.Errorf("got %v, want uv's error about the package absent", err)
+	}
+
 	a.Setenv("PIP_INDEX_URL", strings.Replace(main, "//", "//ada:secret@", 1))
 	p = a.step(".", "fit.py")
 	p.Extra = []string{"more", "six>1"}

@@ -116,8 +116,9 @@ func (p *Project) requirements(
 	entries := p.list.Pip
 	if p.list.File != "" {
 		entries = entries[p.list.InFile:]
+	} else {
+		lines = slices.Clone(p.list.Verbatim)
 	}
-	lines = slices.Clone(p.list.Verbatim)
 	for _, r := range entries {
 		if r.Source == "" {
 			lines = append(lines, r.Text)
