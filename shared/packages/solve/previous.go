@@ -49,9 +49,14 @@ func (p *Project) previousLock() *packages.Lock {
 func changedVersions(old, next *packages.Lock) (changed []string) {
 	for _, pkg := range next.Environments[0].ByName() {
 		before := old.For(next.Environments[0].Platform).ByName()
-		i := slices.IndexFunc(before, func(b packages.Package) bool { return !b.IsForBuild() && (b.Is(pkg.Name) || b.Is(pkg.Python)) })
-		isKept := slices.ContainsFunc(before, func(b packages.Package) bool { return b.Name == pkg.Name && b.Version == pkg.Version })
-		if i >= 0 && !isKept && before[i].Version != pkg.Version && pkg.Kind != packages.Installer && !pkg.IsForBuild() {
+		isSame := func(b packages.Package) bool { return b.Kind == pkg.Kind && b.Name == pkg.Name }
+		i := slices.IndexFunc(before, isSame)
+		if i < 0 && pkg.IsFromPip() { // conda may have had the package, but its tzdata is not the one of pip
+			i = slices.IndexFunc(before, func(b packages.Package) bool {
+				return !b.IsForBuild() && b.Is(pkg.Name) && !slices.Contains(next.Environments[0].Packages, b)
+			})
+		}
+		if i >= 0 && before[i].Version != pkg.Version && pkg.Kind != packages.Installer && !pkg.IsForBuild() {
 			changed = append(changed, pkg.Name+" "+before[i].Version+" to "+pkg.Version)
 		}
 	}

@@ -31,7 +31,10 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	p.paths = map[string]string{}
 	p.findEditables()
 
-	path := p.sharedPath()
+	path, err := p.pathWithUV(p.sharedPath())
+	if err != nil {
+		return err
+	}
 	if p.NoBuilds && readLock(path).Archives() != nil {
 		path = p.cachedLock([]string{filepath.Base(path), "only wheels"})
 	}

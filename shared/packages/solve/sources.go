@@ -190,6 +190,9 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 	}
 
 	wheel, err := p.buildPure(ctx, e, archive, why, pkg.SHA256)
+	if err == nil && why == forIndex && p.usesOnlyPyPI() {
+		wheel.Build = packages.FromPyPI
+	}
 	if !errors.Is(err, errCompiled) {
 		return wheel, err
 	}
