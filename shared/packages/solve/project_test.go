@@ -113,7 +113,7 @@ func testVersions(a *author) {
 		a.Fatal(err)
 	}
 
-	for _, c := range []struct {
+	for i, c := range []struct {
 		list, python, want, note string
 		isAsUV, noBuilds         bool
 	}{
@@ -126,8 +126,9 @@ func testVersions(a *author) {
 		{list: "plot=1=mac_0, pip: [py-base==1]", want: "3.13 base==1 plot==1", note: "no build mac_0"},
 		{list: "pip: [own-1-py3-none-any.whl]", want: "3.13 lib==7 own==1"},
 	} {
-		a.write(a.dir+"/e.yml", "dependencies: ["+c.list+"]")
-		p := a.step(".", "e.yml")
+		file := fmt.Sprint(i, ".yml") // an edit of one file would keep its versions
+		a.write(a.dir+"/"+file, "dependencies: ["+c.list+"]")
+		p := a.step(".", file)
 		p.Python = c.python
 		p.NoBuilds = c.noBuilds
 		_, notes := a.lockStep(p)
@@ -136,6 +137,11 @@ func testVersions(a *author) {
 		}
 		if strings.Contains(c.list, "arr==1") && strings.Contains(notes, "arr-1.tar.gz") {
 			a.Errorf("want that the source archive of a pinned package stays untouched:\n%s", notes)
+		}
+		for _, pkg := range p.Bundle.Definition.Lock.All() {
+			if pkg.IsHarmlessBuild() {
+				a.Errorf("%s counts as public, want that no wheel from another index than PyPI does", pkg.File)
+			}
 		}
 		if c.isAsUV {
 			a.compareWithUV(p)
@@ -172,7 +178,7 @@ func testSteps(a *author) {
 	var all sync.WaitGroup
 	for _, p := range steps {
 		p.Note = func(text string) {
-			if strings.HasPrefix(text, "Wrote") {
+			if strings.HasPrefix(text, "Locked") {
 				written.Add(1)
 			}
 		}
