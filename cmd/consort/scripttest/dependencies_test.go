@@ -62,3 +62,22 @@ func TestLoginInList(t *testing.T) {
 		consort -q run --packages none sh -c 'echo 1 >out'`, "key in a URL: ../pyproject.toml, ../uv.lock.")
 	u.ok(export+"out --data", "uv.lock: a URL with a password or key")
 }
+
+func TestLastLineNamesUnusedList(t *testing.T) {
+	u := atDev(t)
+	u.ok(`git init -q ..; echo 'dependencies = [' >../pyproject.toml; git add ..; echo 'print(1)' >ok.py; echo 'import absent' >bad.py`)
+	const last = "the job got the site's software, because ../pyproject.toml could not be used"
+	u.ok("consort run -q ok.py 2>&1 | tail -1", last)
+	u.ok("consort run bad.py 2>&1 | tail -1", last)
+	u.want(1, "consort run bad.py", "!--packages current")
+}
+
+func TestCrateHasStubOfProject(t *testing.T) {
+	testenv.Soak(t)
+	u := atDev(t, testenv.NeedChannel(t)...)
+	u.ok(`git init -q; echo 'x = 1' >mylib.py; echo 'import mylib; open("out.txt", "w").write(str(mylib.x))' >fit.py
+		printf '[project]\nname = "mylib"\nversion = "1"\n[build-system]\nrequires = ["flit-core"]\nbuild-backend = "flit_core.buildapi"\n' >pyproject.toml
+		sed -i '2a description = "A library"' pyproject.toml; git add .; consort run fit.py`)
+	u.ok("consort crate out.txt --to ~/s.crate.zip", "!cannot run as it is", "!--with mylib")
+	u.ok("cd ~; rm -r $XDG_CACHE_HOME/consort/packages; consort reproduce --yes --site local s.crate.zip", "out.txt is the same")
+}
