@@ -8,7 +8,10 @@ const StubMark = "editable-"
 // FromPyPI is the Build of a wheel that was built from an archive of an index, while no index but PyPI was configured.
 const FromPyPI = "from_pypi"
 
-// IsHarmlessBuild reports whether a package was built on its author's machine, and has no private code.
-func (p Package) IsHarmlessBuild() bool {
-	return p.Kind == Wheel && p.Channel == LocalChannel && (strings.HasPrefix(p.Source, StubMark) || p.Build == FromPyPI)
+// IsStub reports whether a package stands for a project whose modules come from the job's copy.
+func (p Package) IsStub() bool { return strings.HasPrefix(p.Source, StubMark) }
+
+// IsBuiltFromPyPI reports whether a wheel was built on its author's machine, but has only public code.
+func (p Package) IsBuiltFromPyPI() bool {
+	return p.Kind == Wheel && p.Build == FromPyPI && p.Source == ""
 }

@@ -80,4 +80,12 @@ func TestCrateHasStubOfProject(t *testing.T) {
 		sed -i '2a description = "A library"' pyproject.toml; git add .; consort run fit.py`)
 	u.ok("consort crate out.txt --to ~/s.crate.zip", "!cannot run as it is", "!--with mylib")
 	u.ok("cd ~; rm -r $XDG_CACHE_HOME/consort/packages; consort reproduce --yes --site local s.crate.zip", "out.txt is the same")
+
+	u.ok(`echo Private. >README.md; sed -i '2a readme = "README.md"' pyproject.toml; consort run fit.py`)
+	u.ok("consort crate out.txt --replace --to ~/s.crate.zip", "the text of its README, in: mylib-1-")
+	u.ok("consort crate out.txt --replace --yes --without README.md --to ~/s.crate.zip; ! grep -a Private ~/s.crate.zip", "add --with mylib-1-")
+
+	u.ok(`mkdir -p data/share; echo targets >data/share/t.csv; printf '[tool.flit.external-data]\ndirectory = "data"\n' >>pyproject.toml
+		consort run fit.py`)
+	u.ok("consort crate out.txt --replace --to ~/s.crate.zip", "add --with mylib-1-")
 }

@@ -116,7 +116,7 @@ func (p *Project) packSources(ctx context.Context, source string) (pkg packages.
 	}
 	defer os.RemoveAll(dir)
 
-	name := filepath.Base(source)
+	name := filepath.Base(withoutLogins(source))
 	p.notef("Packing the sources of %s.", name)
 	if repository.MatchString(source) {
 		if source, err = p.checkOut(ctx, source, filepath.Join(dir, "checkout")); err != nil {

@@ -107,7 +107,7 @@ func (p *Project) buildWheel(
 		return pkg, err
 	}
 
-	name := filepath.Base(source)
+	name := filepath.Base(withoutLogins(source))
 	p.notef("Building a wheel from %s.", name)
 	if repository.MatchString(source) {
 		_, err = p.run(ctx, env, p.tools.python, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", dir, source)

@@ -10,7 +10,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"consort/shared/atomicfile"
@@ -28,11 +27,6 @@ type editable struct {
 	Copied   map[string]string // the SHA-256 of scripts and other files that the wheel installs
 	Obstacle string            // why the package is installed as an ordinary wheel
 }
-
-// editableMark begins the Package.Source of such a wheel.
-const editableMark = packages.StubMark
-
-func isEditableWheel(pkg packages.Package) bool { return strings.HasPrefix(pkg.Source, editableMark) }
 
 func (p *Project) findEditables() {
 	p.editables = map[string]*editable{}
@@ -89,7 +83,7 @@ func (p *Project) editableOf(ctx context.Context, e *packages.Environment, r wan
 // loadEditable builds the package only if the files that describe it have changed.
 func (p *Project) loadEditable(ctx context.Context, e *packages.Environment, dir string) (*editable, error) {
 	record := func() string {
-		return filepath.Join(p.Cache, "packages", editableMark+packages.Fingerprint([]any{dir, description(dir)})+".json")
+		return filepath.Join(p.Cache, "packages", packages.StubMark+packages.Fingerprint([]any{dir, description(dir)})+".json")
 	}
 	own := new(editable)
 	text, _ := os.ReadFile(record()) // or it is built again
@@ -113,7 +107,7 @@ func (p *Project) loadEditable(ctx context.Context, e *packages.Environment, dir
 		return nil, err
 	}
 
-	own.Wheel.Source = editableMark + packages.Fingerprint([]any{description(dir), own.Copied, own.Imports})
+	own.Wheel.Source = packages.StubMark + packages.Fingerprint([]any{description(dir), own.Copied, own.Imports})
 	text, _ = json.Marshal(own)
 	return own, atomicfile.Write(record(), text, 0o600)
 }

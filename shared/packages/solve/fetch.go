@@ -81,7 +81,7 @@ func (p *Project) fetchConda(ctx context.Context, e *packages.Environment, missi
 	var located []choice
 	for _, c := range found {
 		if i := slices.IndexFunc(missing, func(pkg packages.Package) bool { return pkg.Name == c.Name }); i >= 0 {
-			located = append(located, choice{missing[i], c.url[:strings.LastIndex(c.url, "/")+1] + missing[i].File})
+			located = append(located, choice{Package: missing[i], url: c.url[:strings.LastIndex(c.url, "/")+1] + missing[i].File})
 		}
 	}
 	return errors.Join(err, p.downloadConda(ctx, e.Platform, located))

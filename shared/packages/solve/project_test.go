@@ -139,7 +139,7 @@ func testVersions(a *author) {
 			a.Errorf("want that the source archive of a pinned package stays untouched:\n%s", notes)
 		}
 		for _, pkg := range p.Bundle.Definition.Lock.All() {
-			if pkg.IsHarmlessBuild() {
+			if pkg.IsBuiltFromPyPI() {
 				a.Errorf("%s counts as public, want that no wheel from another index than PyPI does", pkg.File)
 			}
 		}

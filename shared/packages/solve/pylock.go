@@ -81,7 +81,7 @@ func (p *Project) choiceOf(e pylockEntry, target python) (choice, error) {
 	if best.URL+best.Path == "" {
 		return choice{}, &conflict{fmt.Sprintf("%s %s has no wheel for %s; %s", e.Name, e.Version, target, p.compiledAdvice())}
 	}
-	return choice{url: cmp.Or(best.URL, fileURL(p.path(best.Path))), Package: packages.Package{
+	return choice{url: cmp.Or(best.URL, fileURL(p.path(best.Path))), isOfIndex: best == e.Sdist, Package: packages.Package{
 		Kind: packages.Wheel, Name: e.Name, Version: e.Version, Channel: fromIndex, File: best.name(),
 		SHA256: best.Hashes.SHA256,
 	}}, nil

@@ -177,5 +177,8 @@ func (p *Project) getWheel(ctx context.Context, e *packages.Environment, c *choi
 	if c.Package, err = p.asWheel(ctx, e, c.Package); err != nil {
 		return fmt.Errorf("%s: %w", where, err)
 	}
+	if c.Kind == packages.Wheel && c.Channel == fromLocal && c.isOfIndex && p.usesOnlyPyPI() {
+		c.Build = packages.FromPyPI
+	}
 	return nil
 }

@@ -202,7 +202,7 @@ func readReleased(path string) *packages.Lock {
 // useUnchanged takes a lock under the rules with which it was made. It reports false if the lock is outdated.
 func (p *Project) useUnchanged(ctx context.Context, lock *packages.Lock) bool {
 	trial := *p
-	if !slices.ContainsFunc(lock.All(), isEditableWheel) {
+	if !slices.ContainsFunc(lock.All(), packages.Package.IsStub) {
 		trial.editables = nil
 	}
 	if trial.useLock(lock) != nil {

@@ -159,6 +159,19 @@ func (p *Project) wheelOf(
 
 var repository = regexp.MustCompile(`^(git|hg|svn)\+`)
 
+// originNote is the file with the SHA-256 of the archive from which a wheel was built.
+func (p *Project) originNote(wheel packages.Package) string {
+	return filepath.Join(p.Cache, "packages", wheel.SHA256+".from")
+}
+
+// isBuiltFrom reports whether a wheel of the cache stands for an archive. A published code keeps a wheel of unknown
+// origin, because a colleague may have built it.
+func (p *Project) isBuiltFrom(wheel, archive packages.Package) bool {
+	origin, err := os.ReadFile(p.originNote(wheel))
+	isTrusted := err != nil && p.Bundle.Definition.Script == nil
+	return (isTrusted || string(origin) == archive.SHA256) && p.has(wheel.SHA256)
+}
+
 // asWheel describes a wheel of the cache, or builds one from a source archive there. An archive with compiled code
 // stays as it is.
 func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg packages.Package) (packages.Package, error) {
@@ -171,7 +184,8 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 	}
 	for _, old := range p.locked(e.Platform) {
 		isBuiltHere := old.Kind == packages.Wheel && old.Channel == fromLocal && old.Source == ""
-		if isBuiltHere && old.Name == pkg.Name && old.Version == pkg.Version && p.has(old.SHA256) {
+		if isBuiltHere && old.Name == pkg.Name && old.Version == pkg.Version && p.isBuiltFrom(old, pkg) {
+			old.Build = ""
 			return old, nil
 		}
 	}
@@ -190,8 +204,8 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 	}
 
 	wheel, err := p.buildPure(ctx, e, archive, why, pkg.SHA256)
-	if err == nil && why == forIndex && p.usesOnlyPyPI() {
-		wheel.Build = packages.FromPyPI
+	if err == nil {
+		err = os.WriteFile(p.originNote(wheel), []byte(pkg.SHA256), 0o600)
 	}
 	if !errors.Is(err, errCompiled) {
 		return wheel, err

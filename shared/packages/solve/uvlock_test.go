@@ -101,6 +101,21 @@ func testListsAsTheyAre(a *author) {
 	a.write(a.dir+"/source.txt", "--no-binary six\nsix\n")
 	a.wantLocked(a.step(".", "source.txt"), "six==2", "Building a wheel from six-2.tar.gz")
 
+	wheelOfSix := func(list string) packages.Package {
+		a.write(a.dir+"/source.txt", list)
+		p := a.step(".", "source.txt")
+		a.lockStep(p)
+		all := p.Bundle.Definition.Lock.All()
+		return all[slices.IndexFunc(all, func(pkg packages.Package) bool { return pkg.Name == "six" })]
+	}
+	original := wheelOfSix("--no-binary six\nsix\n")
+	a.releaseSource("six", "2", "description='patched'")
+	a.Setenv("UV_NO_CACHE", "1")
+	if wheelOfSix("--no-binary six\nsix>1\n").SHA256 == original.SHA256 {
+		a.Error("got the earlier wheel, want a new one from another archive with the same version")
+	}
+	a.Setenv("UV_NO_CACHE", "0")
+
 	a.write(a.dir+"/sub/six.txt", "six\n")
 	a.write(a.dir+"/windows.txt", `-r sub\six.txt`)
 	a.wantLocked(a.step(".", "windows.txt"), "six==2", "")
@@ -123,6 +138,7 @@ func testListsAsTheyAre(a *author) {
 func TestEarlierLockStaysUntilUVLockChanges(t *testing.T) {
 	t.Setenv("PATH", "")
 	t.Setenv("MAMBA_EXE", "")
+	t.Setenv(mirrorVariable, "file:///nowhere")
 	a := &author{T: t, dir: t.TempDir(), cache: t.TempDir()}
 	a.write(a.dir+"/fit.py", "# /// script\n# dependencies = ['emcee']\n# ///\n")
 	a.write(a.dir+"/fit.py.lock", "version = 1")

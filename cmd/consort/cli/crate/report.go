@@ -198,8 +198,10 @@ func (e *Export) reportIncluded() {
 		e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isPrerequisite }))
 	e.Report.Staying = e.namesWhere(mayBeMissed)
 	e.Report.OwnPackages = e.namesWhere(func(en *entry) bool {
-		return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" && !en.Package.IsHarmlessBuild()
+		return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" && (!en.Package.IsStub() || en.isAdded || e.Packages)
 	})
+	sayNames(e.Warnf, "The crate contains your project's metadata and the text of its README, in",
+		e.namesWhere(func(en *entry) bool { return en.hasReadme && en.goesIn() }))
 
 	if e.OnlyRead {
 		e.Report.Unknown = e.namesWhere(func(en *entry) bool {
