@@ -135,6 +135,21 @@ func testListsAsTheyAre(a *author) {
 	}
 }
 
+// An archive with a URL of its own can be private, so a crate must not take its wheel for one from PyPI.
+func TestOnlyListedArchivesAreOfIndex(t *testing.T) {
+	const lock = `
+		[[packages]]
+		name = "listed"
+		sdist.url = "https://example.org/listed-1.tar.gz"
+		[[packages]]
+		name = "named"
+		archive.url = "https://example.org/named-1.tar.gz"`
+	all, err := new(Project).readPylock([]byte(lock), python{})
+	if err != nil || !all[0].isOfIndex || all[1].isOfIndex {
+		t.Errorf("got %+v, %v; want that only the first archive is of an index", all, err)
+	}
+}
+
 func TestEarlierLockStaysUntilUVLockChanges(t *testing.T) {
 	t.Setenv("PATH", "")
 	t.Setenv("MAMBA_EXE", "")
