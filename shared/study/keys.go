@@ -185,7 +185,7 @@ func HasKeys(text string) bool { return WithoutKeys(text) != text }
 const MaxSearchedFile = 16 << 20
 
 // loginsFromVariables matches the way in which a requirements.txt avoids having a password.
-var loginsFromVariables = lazyregexp.New(`://([^\s/:@]*:)?\$\{\w+\}@`)
+var loginsFromVariables = lazyregexp.New(`(://)(?:[^\s/:@]*:)?\$\{\w+\}@|([?&])\w+=\$\{\w+\}`)
 
 // FileHasKeys reports whether a text file has a complete URL with a key.
 func FileHasKeys(content []byte) bool {
@@ -193,7 +193,7 @@ func FileHasKeys(content []byte) bool {
 		return false
 	}
 	for line := range bytes.Lines(content) {
-		if bytes.Contains(line, []byte("://")) && HasKeys(loginsFromVariables.ReplaceAllString(string(line), "://")) {
+		if bytes.Contains(line, []byte("://")) && HasKeys(loginsFromVariables.ReplaceAllString(string(line), "$1$2")) {
 			return true
 		}
 	}

@@ -58,7 +58,7 @@ func TestDependenciesOfProject(t *testing.T) {
 func TestLoginInList(t *testing.T) {
 	u := atDev(t)
 	u.ok(`git init -q ..; echo 'url="http://u:hush@example.org/"' | tee ../uv.lock >../pyproject.toml
-		echo '-i http://u:${TOKEN}@example.org/' >../requirements.txt; git add ../uv.lock ../*.toml ../*.txt
+		echo '-i http://u:${TOKEN}@example.org/?token=${TOKEN}' >../requirements.txt; git add ../uv.lock ../*.toml ../*.txt
 		consort -q run --packages none sh -c 'echo 1 >out'`, "key in a URL: ../pyproject.toml, ../uv.lock.")
 	u.ok(export+"out --data", "uv.lock: a URL with a password or key")
 }
@@ -81,9 +81,9 @@ func TestCrateHasStubOfProject(t *testing.T) {
 	u.ok("consort crate out.txt --to ~/s.crate.zip", "!cannot run as it is", "!--with mylib")
 	u.ok("cd ~; rm -r $XDG_CACHE_HOME/consort/packages; consort reproduce --yes --site local s.crate.zip", "out.txt is the same")
 
-	u.ok(`echo Private. >README.md; sed -i '2a readme = "README.md"' pyproject.toml; consort run fit.py`)
-	u.ok("consort crate out.txt --replace --to ~/s.crate.zip", "the text of its README, in: mylib-1-")
-	u.ok("consort crate out.txt --replace --yes --without README.md --to ~/s.crate.zip; ! grep -a Private ~/s.crate.zip", "add --with mylib-1-")
+	u.ok(`echo Private. | tee README.md >LICENSE; sed -i '2a readme = "README.md"' pyproject.toml; consort run fit.py`)
+	u.ok("consort crate out.txt --replace --to ~/s.crate.zip", "!--with mylib")
+	u.ok(`cd ~; python3 -m zipfile -e s.crate.zip opened; find opened -name '*.whl' -exec grep -c Private {} + || true`, "0")
 
 	u.ok(`mkdir -p data/share; echo targets >data/share/t.csv; printf '[tool.flit.external-data]\ndirectory = "data"\n' >>pyproject.toml
 		consort run fit.py`)

@@ -141,7 +141,7 @@ func (p *Project) packSources(ctx context.Context, source string) (pkg packages.
 	m := sdistName.FindStringSubmatch(built[0])
 	pkg = packages.Package{Kind: packages.Archive, Name: packages.Normal(m[1]), Version: m[2], Channel: fromLocal}
 	pkg.File = archiveTop(pkg) + ".zip"
-	packed, err := packFiles(archiveTop(pkg), filesToPack(unpacked, source))
+	packed, err := packFiles(archiveTop(pkg), p.filesToPack(unpacked, source))
 	if err != nil {
 		return pkg, err
 	}
@@ -197,11 +197,11 @@ func (p *Project) checkOut(ctx context.Context, source, dir string) (string, err
 
 // filesToPack returns the paths of files by their names in the archive. "pip install ." needs no MANIFEST.in, so many
 // projects have none, and their source archives lack headers and the files that setup.py reads.
-func filesToPack(unpacked, project string) map[string]string {
+func (p *Project) filesToPack(unpacked, project string) map[string]string {
 	files := map[string]string{}
 	described := description(project)
 	for _, name := range projectFiles(project) {
-		if includedSource.MatchString(name) || described[name] != "" {
+		if includedSource.MatchString(name) && !p.isWithheldHeader(filepath.Join(project, name)) || described[name] != "" {
 			files[name] = filepath.Join(project, name)
 		}
 	}
@@ -223,6 +223,10 @@ func filesToPack(unpacked, project string) map[string]string {
 		})
 	}
 	return files
+}
+
+func (p *Project) isWithheldHeader(file string) bool {
+	return p.IsWithheld != nil && includedSource.MatchString(file) && p.IsWithheld(file)
 }
 
 // packFiles returns a zip file that has the same bytes on every machine.

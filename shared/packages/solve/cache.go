@@ -14,6 +14,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"consort/shared/ids"
 	"consort/shared/packages"
@@ -100,7 +101,10 @@ func (p *Project) download(ctx context.Context, c *choice) error {
 	if strings.HasPrefix(c.url, "file:") {
 		return p.keepFile(&c.Package, wanted.LocalPath(c.url))
 	}
-	p.progressf("Downloading %s.", c.File)
+	if time.Since(p.lastDownloadNote) > 10*time.Second {
+		p.progressf("Downloading packages from %s.", hostOf(c.url))
+		p.lastDownloadNote = time.Now()
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
 	if err != nil {
 		return fmt.Errorf("download %s: its URL is not valid", c.File)

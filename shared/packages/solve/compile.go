@@ -62,8 +62,14 @@ func (r *resolution) solveInstalled(ctx context.Context, pins []pin) ([]choice, 
 	return r.solveWith(ctx, pins, append(r.options(), "--overrides", fileURL(file)))
 }
 
-// withFile adds the user's own file to the options of uv.
+// withFile adds the user's own files to the options of uv.
 func (r *resolution) withFile(options []string) []string {
+	for _, file := range strings.Fields(os.Getenv("PIP_CONSTRAINT")) {
+		options = slices.Concat(options, []string{"--constraints", file})
+	}
+	if r.overrides != "" {
+		options = slices.Concat(options, []string{"--overrides", fileURL(r.overrides)})
+	}
 	if r.list.File == "" {
 		return options
 	}
@@ -97,11 +103,20 @@ func (r *resolution) solveWith(ctx context.Context, pins []pin, options []string
 	return chosen, nil
 }
 
+// prefers is false for the helpers that conda installs along with pip, if the user has asked conda for nothing else. A
+// virtual environment would not have them.
+func (r *resolution) prefers(p provision) bool {
+	isForConda := func(listed wanted.Requirement) bool { return packages.NameIn(listed.Text) != "python" }
+	return p.Name != "packaging" || p.conda == "" || slices.ContainsFunc(r.list.Conda, isForConda)
+}
+
 // preferringConda returns the versions that an installation on top of the conda packages would have.
 func (r *resolution) preferringConda(ctx context.Context, t python, pins []pin, options []string) (map[string]string, error) {
 	var installed []byte
 	for name, p := range r.inConda {
-		installed = fmt.Appendf(installed, "%s==%s\n", name, p.Version)
+		if r.prefers(p) {
+			installed = fmt.Appendf(installed, "%s==%s\n", name, p.Version)
+		}
 	}
 	file := filepath.Join(r.dir, "installed.txt") // uv prefers the versions in its output file
 	if err := os.WriteFile(file, installed, 0o600); err != nil {

@@ -135,6 +135,7 @@ func (p *Project) descend(ctx context.Context, e packages.Environment, specs []s
 	staysLocked := err == nil && p.isLocked(e.Platform, target)
 	if d.older > 0 && !staysLocked {
 		if older, err := p.withOlder(ctx, e, specs, d.older); !isFinal(err) {
+			older.explainPython()
 			return older, err
 		}
 	}
@@ -151,6 +152,15 @@ func (p *Project) descend(ctx context.Context, e packages.Environment, specs []s
 		return better, err
 	}
 	return d, nil
+}
+
+// explainPython says once why a draft does not have the newest Python. d may be nil.
+func (d *draft) explainPython() {
+	const start = "Note: the job gets Python"
+	if d == nil || slices.ContainsFunc(d.notes, func(note string) bool { return strings.HasPrefix(note, start) }) {
+		return
+	}
+	d.notef(start+" 3.%d, because some packages have no wheel for a newer version.", pythonOf(&d.Environment).minor)
 }
 
 func (p *Project) withOlder(ctx context.Context, e packages.Environment, specs []string, minor int) (*draft, error) {

@@ -2,6 +2,7 @@ package solve
 
 import (
 	"cmp"
+	"context"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/lazyregexp"
+	"consort/shared/packages"
 	"consort/shared/packages/wanted"
 )
 
@@ -27,12 +29,16 @@ type uvSettings struct {
 	Extra    []string `toml:"extra-index-url"`
 	Strategy string   `toml:"index-strategy"`
 
-	text string // of the files, for the logins in their URLs
+	text   string // of the files, for the logins in their URLs
+	tables []any  // all that the files tell uv
 }
 
 // readUVSettings joins the settings of the list, its project, the user and the environment. uv reports their mistakes.
 func (p *Project) readUVSettings() (all uvSettings) {
-	add := func(text []byte) {
+	add := func(text []byte, isOwnFile bool) {
+		if table := uvTable(text, isOwnFile); len(table) > 0 {
+			all.tables = append(all.tables, table)
+		}
 		var doc struct {
 			uvSettings
 			Tool struct{ UV uvSettings }
@@ -47,7 +53,7 @@ func (p *Project) readUVSettings() (all uvSettings) {
 	dir := p.path(".")
 	if project := p.list.UV; project != nil {
 		text, _ := readLimited(p.path(project.File))
-		add(wanted.Header(wanted.Text(text)))
+		add(wanted.Header(wanted.Text(text)), false)
 		dir = filepath.Dir(p.path(project.File))
 	}
 	home := cmp.Or(os.Getenv("XDG_CONFIG_HOME"), os.Getenv("APPDATA"), config.ExpandHome("~/.config"))
@@ -55,9 +61,12 @@ func (p *Project) readUVSettings() (all uvSettings) {
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		files = append(files, filepath.Join(dir, "uv.toml"), filepath.Join(dir, "pyproject.toml"))
 	}
-	for _, file := range append(files, filepath.Join(home, "uv", "uv.toml"), "/etc/uv/uv.toml") {
+	for _, dir := range append([]string{home}, filepath.SplitList(cmp.Or(os.Getenv("XDG_CONFIG_DIRS"), "/etc/xdg"))...) {
+		files = append(files, filepath.Join(dir, "uv", "uv.toml"))
+	}
+	for _, file := range append(files, "/etc/uv/uv.toml") {
 		text, _ := readLimited(file) // most do not exist
-		add(text)
+		add(text, filepath.Base(file) != "pyproject.toml")
 	}
 
 	for _, name := range []string{"UV_DEFAULT_INDEX", "UV_INDEX_URL", "UV_INDEX", "UV_EXTRA_INDEX_URL"} {
@@ -68,6 +77,36 @@ func (p *Project) readUVSettings() (all uvSettings) {
 		}
 	}
 	all.Strategy = cmp.Or(os.Getenv("UV_INDEX_STRATEGY"), all.Strategy)
+	return all
+}
+
+// uvTable returns a whole uv.toml, or the table [tool.uv] of another file.
+func uvTable(text []byte, isOwnFile bool) map[string]any {
+	var whole map[string]any
+	var other struct{ Tool struct{ UV map[string]any } }
+	if isOwnFile {
+		_ = toml.Unmarshal(text, &whole)
+		return whole
+	}
+	_ = toml.Unmarshal(text, &other)
+	return other.Tool.UV
+}
+
+// solverSettings returns what changes the choice of uv besides the list, for the key of a lock. It is nil for most users.
+func (p *Project) solverSettings() []any {
+	all := p.readUVSettings().tables
+	for _, name := range strings.Fields(`UV_DEFAULT_INDEX UV_INDEX_URL UV_INDEX UV_EXTRA_INDEX_URL UV_INDEX_STRATEGY
+		UV_EXCLUDE_NEWER UV_PRERELEASE UV_RESOLUTION`) {
+		if value := os.Getenv(name); value != "" {
+			all = append(all, name+"="+withoutLogins(value))
+		}
+	}
+	for _, name := range []string{"UV_CONSTRAINT", "UV_OVERRIDE", "PIP_CONSTRAINT"} {
+		for _, file := range strings.Fields(os.Getenv(name)) {
+			text, _ := readLimited(p.path(file)) // uv reports a missing file
+			all = append(all, name+"="+string(text))
+		}
+	}
 	return all
 }
 
@@ -114,6 +153,16 @@ func (p *Project) usesOnlyPyPI() bool {
 	options := slices.Concat(p.tools.options, p.list.Options, cmp.Or(p.list.UV, new(wanted.UVProject)).Options)
 	isNamed := namesIndex.MatchString(settings.text + strings.Join(options, " "))
 	return settings.Index == nil && !isNamed && os.Getenv("UV_FIND_LINKS") == ""
+}
+
+// isAtPyPI reports whether the file of an index is public. A lock file of uv may have been made with other settings, so
+// the file must then be on the server from which uv takes pip today. Asking for the package itself would reveal its name.
+func (p *Project) isAtPyPI(ctx context.Context, e *packages.Environment, file string) bool {
+	if !p.usesOnlyPyPI() || p.list.UV == nil {
+		return p.usesOnlyPyPI()
+	}
+	known, err := p.solveWheels(ctx, e, []string{"pip"}, nil, "--no-deps", onlyBinary+wanted.AllPackages)
+	return err == nil && len(known) == 1 && hostOf(known[0].url) == hostOf(file)
 }
 
 // loginFor returns the login that uv would send for a file, or nil. uv prints URLs without it.

@@ -61,6 +61,7 @@ func (p *Project) withoutModules(whole packages.Package, dir string, start time.
 	l.Wheel = whole
 	l.Wheel.SHA256 = ""
 	l.addFinder()
+	dropTexts(l.wheel)
 	return &l.editable, p.Keep(&l.Wheel, packWheel(l.wheel))
 }
 

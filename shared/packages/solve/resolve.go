@@ -23,6 +23,8 @@ type resolution struct {
 	own     map[string]packages.Package // the wheels of files, folders and URLs, by their names
 	inConda map[string]provision        // by the names for pip
 
+	overrides string // a file; see overrideURLs
+
 	lacking []string      // NAME==VERSION that uv has chosen, and that have no wheel
 	failed  []*buildError // those of them that cannot be built
 }
@@ -144,7 +146,7 @@ func (r *resolution) report(c choice) {
 				c.Name, c.Version, failure.version, r.target)
 		}
 	}
-	if p, isProvided := r.inConda[c.Name]; isProvided {
+	if p, isProvided := r.inConda[c.Name]; isProvided && r.prefers(p) {
 		r.draft.replaced = append(r.draft.replaced, pin{name: p.conda, version: c.Version})
 		r.draft.notef("Note: the wheel of %s %s replaces version %s, which conda installs.",
 			c.Name, c.Version, p.Version)
@@ -177,7 +179,7 @@ func (p *Project) getWheel(ctx context.Context, e *packages.Environment, c *choi
 	if c.Package, err = p.asWheel(ctx, e, c.Package); err != nil {
 		return fmt.Errorf("%s: %w", where, err)
 	}
-	if c.Kind == packages.Wheel && c.Channel == fromLocal && c.isOfIndex && p.usesOnlyPyPI() {
+	if c.Kind == packages.Wheel && c.Channel == fromLocal && c.isOfIndex && p.isAtPyPI(ctx, e, c.url) {
 		c.Build = packages.FromPyPI
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/shared/atomicfile"
 	"consort/shared/config"
@@ -51,6 +52,8 @@ type Project struct {
 	Extra      []string              // packages to add to the list's lock, by names that conda and pip share
 	Earlier    *definition.Bundle    // its lock is used as it is while it fits the list
 	IsEditable func(dir string) bool // reports whether jobs receive a folder, given by its absolute path
+	// IsWithheld reports whether the user keeps a file from jobs, given by its absolute path.
+	IsWithheld func(file string) bool
 	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
 	HashImage func(path string) (sha256 string, size int64, err error)
 
@@ -70,7 +73,8 @@ type Project struct {
 	tools             *tools
 	glibcOf           map[string]int // what conda packages need, by their file names
 	keepsOnlyVersions bool           // of the locked packages, and not their builds
-	pylock            []pylockEntry  // of list.UV, once uv has exported it
+	lastDownloadNote  time.Time
+	pylock            []pylockEntry // of list.UV, once uv has exported it
 }
 
 // Update lets packages leave their locked versions.

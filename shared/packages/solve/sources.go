@@ -64,6 +64,8 @@ func (p *Project) fingerprint(r wanted.Requirement) (source string, sums map[str
 	}
 	sums = map[string]string{}
 	err = hashTree(p.path(r.Source), "", nil, sums)
+	// With these files left out, the sources are packed again when the user adds one.
+	maps.DeleteFunc(sums, func(name, _ string) bool { return p.isWithheldHeader(p.path(r.Source) + name) })
 	return packages.Fingerprint(sums), sums, err
 }
 

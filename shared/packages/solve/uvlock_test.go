@@ -116,6 +116,8 @@ func testListsAsTheyAre(a *author) {
 	}
 	a.Setenv("UV_NO_CACHE", "0")
 
+	testSettingsOfUV(a)
+
 	a.write(a.dir+"/sub/six.txt", "six\n")
 	a.write(a.dir+"/windows.txt", `-r sub\six.txt`)
 	a.wantLocked(a.step(".", "windows.txt"), "six==2", "")
@@ -133,6 +135,29 @@ func testListsAsTheyAre(a *author) {
 		p.Lists = map[string][]byte{"current": wanted.Export(origin, []byte("dependencies: [pip: [oldfit==1, six==2]]"))}
 		a.wantLocked(p, want, "")
 	}
+}
+
+// testSettingsOfUV changes only what is outside the list.
+func testSettingsOfUV(a *author) {
+	a.releaseWheel("limited", "1", "")
+	a.releaseWheel("limited", "2", "")
+	a.write(a.dir+"/limited/requirements.txt", "limited\n")
+	a.wantLocked(a.step("limited", "requirements.txt"), "limited==2", "")
+
+	a.write(a.dir+"/limited/pyproject.toml", "[project]\nname='a'\nversion='1'\n[tool.uv]\nconstraint-dependencies=['limited<2']\n")
+	a.wantLocked(a.step("limited", "requirements.txt"), "limited==1", "")
+	os.Remove(a.dir + "/limited/pyproject.toml")
+	a.wantLocked(a.step("limited", "requirements.txt"), "limited==2", "")
+
+	a.write(a.dir+"/limits.txt", "limited<2\n")
+	a.Setenv("PIP_CONSTRAINT", a.dir+"/limits.txt")
+	a.wantLocked(a.step("limited", "requirements.txt"), "limited==1", "")
+	a.Setenv("PIP_CONSTRAINT", "")
+
+	address := os.Getenv("PIP_INDEX_URL") + "/limited/limited-1-py3-none-any.whl"
+	a.write(a.dir+"/packaged/setup.py", setup("packaged", "1", "install_requires=['limited @ "+address+"']"))
+	a.write(a.dir+"/packaged.txt", "./packaged\nlimited @ "+address+"\n")
+	a.wantLocked(a.step(".", "packaged.txt"), "limited==1 packaged==1", "")
 }
 
 // An archive with a URL of its own can be private, so a crate must not take its wheel for one from PyPI.

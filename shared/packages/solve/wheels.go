@@ -10,6 +10,7 @@ import (
 
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
+	"consort/shared/packages/wanted"
 )
 
 // The channels of packages that are not from conda.
@@ -90,6 +91,9 @@ func (r *resolution) prepare(ctx context.Context, provided []provision) (err err
 	if r.lines, r.own, err = r.requirements(ctx, r.draft, r.dir); err != nil {
 		return err
 	}
+	if err := r.overrideURLs(); err != nil {
+		return err
+	}
 	for _, p := range slices.Backward(provided) {
 		_, isOwn := r.own[p.Name]
 		if isOwn && r.statesVersion(p) {
@@ -104,6 +108,25 @@ func (r *resolution) prepare(ctx context.Context, provided []provision) (err err
 		r.inConda[p.Name] = p
 	}
 	return r.openTools(ctx, r.target)
+}
+
+// overrideURLs makes uv take the copy of a package with a URL, also where the metadata of the user's project name that URL.
+func (r *resolution) overrideURLs() error {
+	var lines []string
+	for _, line := range r.lines {
+		pkg, isOwn := r.own[packages.NameIn(line)]
+		isItsURL := func(listed wanted.Requirement) bool {
+			return !listed.IsLocal() && packages.Fingerprint(listed.Source) == pkg.Source
+		}
+		if isOwn && slices.ContainsFunc(r.list.Pip, isItsURL) {
+			lines = append(lines, line)
+		}
+	}
+	if lines == nil {
+		return nil
+	}
+	r.overrides = filepath.Join(r.dir, "urls.txt")
+	return os.WriteFile(r.overrides, []byte(strings.Join(lines, "\n")), 0o600)
 }
 
 // requirements returns the lines that uv gets besides the list's File, and by their names the wheels of those that are

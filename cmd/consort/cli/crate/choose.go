@@ -107,26 +107,13 @@ func (e *Export) decidePackage(en *entry, isExpired bool) {
 	switch {
 	case e.Packages || e.patterns.adds(en) || en.Package.IsBuiltFromPyPI():
 		e.decide(en)
-	case en.Package.IsStub():
-		e.decideStub(en)
+	case en.Package.IsStub() && solve.IsBareStub(*en.Package):
+		e.decide(en)
 	case en.isOwnPackage():
 		en.whyNot = "packages that were built on your machine (add with --with or --packages)"
 	default:
 		en.whyNot = "packages, which readers download from their channels (add with --packages)"
 	}
-}
-
-// decideStub takes the stub wheel of the author's project, unless it would publish files that no job has read.
-func (e *Export) decideStub(en *entry) {
-	stub, err := solve.ReadStub(*en.Package)
-	hidesReadme := stub.HasReadme && e.patterns.excludes(named("README.md", "README.rst", "README.txt", "README"))
-	if err != nil || stub.Files != nil || hidesReadme {
-		en.whyNot = "packages of your project that can contain its scripts, data or README (add with --with)"
-		return
-	}
-
-	e.decide(en)
-	en.hasReadme = stub.HasReadme
 }
 
 // settle leaves out repeated contents, and takes the copies on this machine for what the server or the flags do not give.

@@ -34,7 +34,6 @@ type entry struct {
 	names     []string // under which the job and the crate know the file
 	isMoved   bool     // none of the paths has this content; see locate
 	isSubject bool
-	hasReadme bool // see solve.Stub
 	hasValues bool // the job's record has taken the returned values from this file
 
 	unlessAdded string // a reason to leave the file out, which --with overrides

@@ -200,8 +200,6 @@ func (e *Export) reportIncluded() {
 	e.Report.OwnPackages = e.namesWhere(func(en *entry) bool {
 		return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" && (!en.Package.IsStub() || en.isAdded || e.Packages)
 	})
-	sayNames(e.Warnf, "The crate contains your project's metadata and the text of its README, in",
-		e.namesWhere(func(en *entry) bool { return en.hasReadme && en.goesIn() }))
 
 	if e.OnlyRead {
 		e.Report.Unknown = e.namesWhere(func(en *entry) bool {

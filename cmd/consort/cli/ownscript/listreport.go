@@ -35,6 +35,9 @@ func (s *Script) warnOfFailure(failed plan, err error) {
 	}
 
 	cause, _, _ := strings.Cut(failure.cause.Error(), "\n")
+	if strings.HasSuffix(cause, ":") { // the message of a build follows
+		cause += " see above"
+	}
 	if used := s.dependencies.used.File; used != "" {
 		s.Insistf("Warning: the job gets the dependencies in %s, because %s cannot be used: %v", used, failed.File, failure.cause)
 		s.Origin.UnusedList = fmt.Sprintf("the job got the dependencies in %s, because %s could not be used: %s", used, failed.File, cause)
@@ -74,6 +77,9 @@ func (s *Script) reportLists(list *lists.List) {
 		s.Say(news.Aside("Dependencies: the active environment, " + lists.ActivePrefix() + "."))
 	case used != nil:
 		s.Say(news.Aside("Dependencies: " + project.Some(used) + "."))
+		if slices.Contains(unused, path.Join(path.Dir(used[0]), "setup.py")) && path.Ext(used[0]) == ".txt" {
+			advice = `To install the project itself, with its compiled code, add the line "-e ." to ` + used[0] + "."
+		}
 	case s.whyNoList() != "":
 		advice = "The reason is that " + s.whyNoList() + ". To install dependencies as well, add --packages FILE."
 	case d.needless != nil:

@@ -36,6 +36,16 @@ type List struct {
 	emptyMetadata map[string]File   // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }
 
+// IsWithheld reports whether a path is left out because git ignores it, or by --without.
+func (l *List) IsWithheld(p string) bool {
+	for above := range project.WithFolders(p) {
+		if why := l.leftOut[above]; why == Ignored || why == Excluded {
+			return !l.Has(p)
+		}
+	}
+	return false
+}
+
 // Has reports whether a path is sent.
 func (l *List) Has(p string) bool { return l.sent[p].Reason.IsSent() }
 
