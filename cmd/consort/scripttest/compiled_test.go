@@ -45,7 +45,7 @@ func TestOwnExtension(t *testing.T) {
 
 	u.ok("touch fast/c.c; echo >>a.py; consort run a.py", "answer 42 None", "!Choosing")
 	u.ok("sed -i s/42/43/ fast/answer.h; consort run a.py", "answer 43 None")
-	u.ok("git rm -q --cached fast/answer.h; echo answer.h >.gitignore")
+	u.ok("git rm -qf --cached fast/answer.h; echo answer.h >.gitignore")
 	u.want(125, "consort run a.py", "answer.h: No such file")
 	u.ok("consort run --with fast/answer.h a.py; rm .gitignore", "answer 43 None")
 	u.want(125, "sed -i s/43/unknown/ fast/answer.h; consort run a.py",
