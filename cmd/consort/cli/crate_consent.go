@@ -59,14 +59,24 @@ func (c *crateExport) mostLines() int {
 	return mostListed
 }
 
+// some shortens a list of names, except for --dry-run.
+func (c *crateExport) some(names []string) string {
+	if c.dryRun {
+		return strings.Join(names, ", ")
+	}
+	return project.Some(names)
+}
+
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
-	c.sayList("The crate contains these outputs, although the project has another version of them, or none",
-		report.Missing, c.mostLines())
+	if len(report.Missing) > 0 {
+		c.insist("The crate has the jobs' versions of %s, which you have since changed or deleted. To leave a file out, "+
+			"add --without.", c.some(report.Missing))
+	}
 	c.sayList("These files remain in the crate, but are gone from the project; check that none of them should be "+
 		"excluded, because --without can miss a file that has moved and changed",
 		report.Staying, c.mostLines())
-	c.sayList("Consort cannot tell whether the jobs read these files, so the crate includes them", report.Unknown, c.mostLines())
+	c.sayList("Consort cannot tell whether the jobs read these files, so the crate includes them", report.UnknownToShow, c.mostLines())
 	c.sayList("Sites cannot tell whether an empty file was read, so the crate shows these names; leave out a private one "+
 		"with --without", report.EmptyToShow, c.mostLines())
 	c.sayList("These steps are included only because a job may have read their outputs; to drop a step, exclude "+

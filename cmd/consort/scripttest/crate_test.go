@@ -166,7 +166,7 @@ func filesThatAreNeverRead(u *user) {
 		echo 'cat opt* >/dev/null; ls flag >fig; true' >plot.sh; consort run plot.sh`)
 
 	u.ok(in+crateOf+"fig", "cannot tell whether", "ask-bob-about-job")
-	u.want(1, in+crateOf+"fig --yes; "+runCrate, "fig: different", "which the crate leaves out")
+	u.want(1, in+crateOf+"fig --yes; "+runCrate, "fig: different", "that the crate leaves out")
 	u.ok(in+crateOf+"fig --with flag --without 'ask*' --without optional; "+runCrate, "Added by --with: flag\n", "fig: identical")
 	wantNotInCrate(u, "ask-bob", "a/flag", checksum("pin 1234\n"))
 	u.want(1, in+crateOf+"fig --with flog", "--with flog matches no file")
@@ -233,12 +233,12 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 		echo 'cat -n .index >fig' >plot.sh; consort run --fetch .index get.sh`, "Not downloaded", ".cookies")
 	u.ok(in + "consort run --with .index plot.sh; rm draft; echo redacted >notes")
 
-	const missing = "another version of them, or none:\n"
-	u.ok(in+crateOf+"fig", "never downloaded (add with --with): .cache, .cookies\n", missing+"  draft\n  notes\n")
+	const missing = "the jobs' versions of "
+	u.ok(in+crateOf+"fig", "never downloaded (add with --with): .cache, .cookies\n", missing+"draft, notes, which")
 	wantNotInCrate(u, "Sadr")
 	u.ok(in+runCrate, "fig: identical", ".cookies: not compared", "leaves out this hidden file", "!different")
 
-	u.ok(in+crateOf+"fig --with .cookies --dry-run", "1-get/.cookies", "1-get/.index", "!1-get/.cache", missing+"  .cookies\n")
+	u.ok(in+crateOf+"fig --with .cookies --dry-run", "1-get/.cookies", "1-get/.index", "!1-get/.cache", missing+".cookies, ")
 	u.ok(in+export+"fig --dry-run", "1-get/.cookies", "!never")
 
 	in = enter("rows")
@@ -256,7 +256,7 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 	in = enter("passed")
 	job := u.ok(in + submitStep + "sh -c 'seq 9 >.state; seq 8 >.other'")
 	u.ok(in + "consort job wait " + job + "; consort run sh -c 'cat -n $0 >fig' consort:" + job + "/files/.state")
-	u.ok(in+crateOf+"fig; "+runCrate, "(add with --with): .other\n", missing+"  .state\n", "fig: identical")
+	u.ok(in+crateOf+"fig; "+runCrate, "(add with --with): .other\n", missing+".state, which", "fig: identical")
 }
 
 func TestCrateOfOutputsWithSecrets(t *testing.T) {

@@ -30,7 +30,8 @@ type ProjectReport struct {
 	Staying      []string `json:"staying,omitempty"`           // gone from their paths, so that --without may have missed them
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 
-	EmptyToShow []string `json:"-"` // those of Empty that are worth a message
+	// These are the parts of Empty and Unknown that are worth a message. UnknownSteps has the outputs of jobs.
+	EmptyToShow, UnknownToShow []string `json:"-"`
 }
 
 // announce says what the crate will have, and sets chosen, Size and Report.
@@ -194,7 +195,7 @@ func (e *Export) reportIncluded() {
 	}
 
 	sayNames(e.Notef, "Added by --with", e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isAdded }))
-	sayNames(e.Warnf, "The crate includes these unread files, because make needs them to exist",
+	sayNames(e.Notef, "The crate includes these unread files, because make needs them to exist",
 		e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isPrerequisite }))
 	e.Report.Staying = e.namesWhere(mayBeMissed)
 	e.Report.OwnPackages = e.namesWhere(func(en *entry) bool {
@@ -202,9 +203,11 @@ func (e *Export) reportIncluded() {
 	})
 
 	if e.OnlyRead {
-		e.Report.Unknown = e.namesWhere(func(en *entry) bool {
+		isUnknown := func(en *entry) bool {
 			return mayBeRead(en) && en.Size > 0 || e.isInRowDir(en) && !en.isPrivate() && !en.isAdded
-		})
+		}
+		e.Report.Unknown = e.namesWhere(isUnknown)
+		e.Report.UnknownToShow = e.namesWhere(func(en *entry) bool { return isUnknown(en) && (e.DryRun || !en.isProduced) })
 		isEmpty := func(f *entry) bool { return mayBeRead(f) && f.Size == 0 && !f.marksPackage() }
 		e.Report.Empty = e.namesWhere(isEmpty)
 		e.Report.EmptyToShow = e.namesWhere(func(f *entry) bool { return isEmpty(f) && (e.DryRun || f.mayHavePrivateName()) })
@@ -270,8 +273,8 @@ func (e *Export) reportSoftware() {
 
 	e.study.LeftOut = append(e.study.LeftOut, "the dependencies of "+labels+", which used the software "+
 		"installed at the site")
-	e.Notef("Warning: these steps have used the site's software, which readers must install themselves: %s. To record "+
-		"the versions, run these steps with a dependency list, or with --packages current.", labels)
+	e.Notef("The crate does not record the site's compilers, interpreters and libraries that ran %s. To record "+
+		"their versions, run these steps with a dependency list, or with --packages current.", labels)
 }
 
 func (e *Export) report(leftOut *reproduce.Tally) {

@@ -4,7 +4,7 @@ import (
 	"path"
 	"slices"
 
-	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/selection"
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
@@ -62,8 +62,12 @@ func (s *Script) needsProgram(p string) bool {
 }
 
 func (s *Script) leaveOutProducts(paths []string) error {
-	s.Notef("Not uploaded, so that the job builds them again for Linux; if it cannot, add them with --with: %s",
-		project.Some(paths))
+	const text = "Not uploaded, so that the job builds them again for Linux; if it cannot, add them with --with"
+	notes := news.Notes{}
+	for _, p := range paths {
+		notes.Add(news.Topic{Text: text, IsDetail: s.isFar(p)}, p)
+	}
+	s.SayAll(notes)
 	return s.drop(selection.Unneeded, paths)
 }
 

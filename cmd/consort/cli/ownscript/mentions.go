@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 )
 
 // noteMentions finds the paths that are left out although the script seems to read them. Without them, a script with a
@@ -18,6 +20,32 @@ func (s *Script) noteMentions() {
 		if s.isMentionedAsPath(p) && !s.hasOutputsIn(p) { // otherwise the script probably writes there
 			s.NoteMention(p)
 		}
+	}
+}
+
+// isFar reports whether a file is above the working directory, at a place that the script does not name.
+func (s *Script) isFar(p string) bool {
+	if project.LevelsUp(p) == 0 || !s.isFile(p) {
+		return false
+	}
+	if dir := path.Dir(p); path.Base(dir) != ".." {
+		return !s.isMentionedAsPath(dir)
+	}
+	return !s.isMentioned(p)
+}
+
+// hushFarFiles leaves untracked files in other parts of the project to --dry-run, and to the advice after a failure.
+func (s *Script) hushFarFiles() {
+	for topic, paths := range s.notes {
+		if topic.Text != selection.Untracked.Message() || topic.IsDetail {
+			continue
+		}
+		delete(s.notes, topic)
+		for _, p := range paths {
+			topic.IsDetail = s.isFar(p) && !s.isMentioned(p)
+			s.notes.Add(topic, p)
+		}
+		return
 	}
 }
 

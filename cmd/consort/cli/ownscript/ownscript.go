@@ -239,6 +239,7 @@ func (s *Script) Addable() []string { return s.files.Addable(s.Origin.IsDependen
 func (s *Script) report() {
 	maps.Copy(s.notes, s.files.Notes(s.Origin.IsDependencyList))
 	s.noteMentions()
+	s.hushFarFiles()
 	s.SayAll(s.notes)
 	for _, pattern := range s.files.IdlePatterns() {
 		if !slices.Contains(s.ProjectWithout, pattern) {

@@ -221,7 +221,7 @@ func (s *Script) checkPrograms() error {
 	for _, p := range s.files.Paths(func(_ string, f selection.File) bool { return f.Platform != "" }) {
 		switch platform := s.files.File(p).Platform; {
 		case !s.needsProgram(p), s.isAddedToBuild(p):
-			if platform != packages.X86 {
+			if platform != packages.X86 && !s.isFar(p) {
 				s.note("Warning: these programs were built for "+platform, p)
 			}
 		case packages.Machines[platform] == "":

@@ -264,8 +264,11 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	add("cores", fmt.Sprint(old.Resources.TotalCores()), fmt.Sprint(j.Resources.TotalCores()))
 	add("site", old.Site, j.Site)
 	if len(all) == 0 || strings.HasPrefix(all[0], "site") {
-		all = append(all, "inputs, processor and recorded software are the same; the code may depend on the "+
-			"clock, random numbers, or its path")
+		causes := "the clock, random numbers, or its path"
+		if old.hadHiddenFiles {
+			causes = "the clock, random numbers, its path, or the names of files that the crate leaves out"
+		}
+		all = append(all, "inputs, processor and recorded software are the same; the code may depend on "+causes)
 	}
-	return slices.Concat(all, seedCircumstances(old.facts.HashSeed, facts.HashSeed), old.hiddenText())
+	return slices.Concat(all, seedCircumstances(old.facts.HashSeed, facts.HashSeed))
 }
