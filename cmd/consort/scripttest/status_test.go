@@ -32,7 +32,7 @@ func TestStatus(t *testing.T) {
 		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
 		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources, "updates": statusWithUpdates,
 		"branches": statusOnBranches, "make": statusWithMake, "harmless": statusAfterHarmlessChanges,
-		"clean": statusAfterCleaning,
+		"clean": statusAfterCleaning, "unbuilt": statusOfUnbuiltEdit, "recipe": statusWithTestRecipe,
 	} {
 		t.Run(name, func(t *testing.T) {
 			testenv.SoakExcept(t, name, "sweep", "references", "make", "harmless", "clean")
@@ -86,6 +86,26 @@ func statusAfterCleaning(u *user) {
 	u.update(`echo 'echo 2' >>m.c`, "m.c has changed", "!Warning")
 	u.ok(`consort run -q --reuse ./model >b.dat; consort status --check; paste -s -d, out.txt`, "1,2", "!Hint")
 	u.ok(`consort run -q --name kk --each k=1,x test {k} = 1 || consort status`, "failed: sweep kk")
+}
+
+func statusOfUnbuiltEdit(u *user) {
+	testenv.Need(u.T, "make")
+	u.ok(`printf '#!/bin/sh\necho 1\n' >main.c; printf 'prog:\n\tcp main.c prog; chmod +x prog\n' >Makefile
+		consort run -q make prog; consort run -q ./prog >old.txt
+		echo 'echo 2' >>main.c; consort run -q make prog; consort status --check`, "built nothing")
+	u.want(1, "rm prog; consort status --check", "main.c has changed", "out of date: needs prog")
+	u.update("true", "!Warning")
+	u.ok("paste -s -d, old.txt", "1,2")
+}
+
+func statusWithTestRecipe(u *user) {
+	testenv.Need(u.T, "make")
+	u.ok(`printf '#!/bin/sh\ncat $1 >$2\n' >run.c; echo 1 >setup
+		printf 'run: run.c\n\tcp run.c run; chmod +x run\ntest: run\n\t./run setup Times; echo ok >report\n' >Makefile
+		consort run -q make; consort run -q ./run setup Times; consort run -q make test`)
+	u.want(1, "echo 2 >setup; consort status --check", "setup has changed", "!./run setup Times")
+	u.update(`consort run -q ./run setup Times; consort run -q rev <Times >inner.dat
+		consort status | grep '^inner.dat .* up to date'`, "out of date: setup has changed", "!may be out of date")
 }
 
 func statusAfterHarmlessChanges(u *user) {

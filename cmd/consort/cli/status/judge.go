@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,6 +19,7 @@ type verdict struct {
 	reason string
 
 	mustRun   bool
+	isInLine  bool          // it must run only because an earlier command will overwrite a file
 	mustForce bool          // a sweep would find no change by itself
 	obstacle  string        // why no command helps
 	edited    []string      // outputs
@@ -41,10 +43,23 @@ func (v *verdict) find(state State, reason string) {
 // outdate is find for what a new run corrects.
 func (v *verdict) outdate(state State, reason string) {
 	v.find(state, reason)
-	if state == v.state && !v.mustRun { // the line says why there is a command
+	if state == v.state && (!v.mustRun || v.isInLine) { // the line says why there is a command
 		v.reason = reason
 	}
 	v.mustRun = true
+	v.isInLine = false
+}
+
+// repeat asks for a run without changing the state, because the files are correct until the commands run.
+func (v *verdict) repeat(reason string) {
+	if v.mustRun {
+		return
+	}
+	v.mustRun = true
+	v.isInLine = true
+	if v.state == UpToDate {
+		v.reason = reason
+	}
 }
 
 func (v *verdict) block(reason string) {
@@ -332,7 +347,7 @@ func (p *Project) inherit(t *task, n need) {
 	willChange := n.mustRun || n.awaited != nil && (n.reference == "" || t.done.Started.Before(n.awaited.Started))
 	if n.isOrder {
 		if willChange && n.obstacle == "" {
-			t.outdate(MaybeOutdated, title(n.last())+" will overwrite "+p.shown(n.path))
+			t.repeat("but " + title(n.last()) + " will overwrite " + p.shown(n.path))
 		}
 		return
 	}
@@ -340,6 +355,11 @@ func (p *Project) inherit(t *task, n need) {
 	state := n.state
 	switch {
 	case n.last().Kind == history.Download && p.facts.Problems[n.last().ID] == "": // another download has the same bytes
+		return
+	case state.IsSettled() && n.isInLine && n.awaited == nil:
+		t.repeat("")
+		t.mustForce = t.mustForce || n.reference != ""
+		t.obstacle = cmp.Or(t.obstacle, n.obstacle)
 		return
 	case state == Failed, state.IsSettled() && willChange:
 		state = Outdated

@@ -10,7 +10,8 @@ import (
 )
 
 // make decides by itself which of its files are out of date. So a successful run stands for the earlier runs of the same
-// command whose files it has left alone: it takes over these files, and the inputs of these runs.
+// command whose files it has left alone: it takes over these files, and the inputs of these runs. It vouches for such a
+// file only while the file exists.
 
 // isKeptByMake reports whether the last run of a command has received the output of an earlier run, and has left it alone.
 func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
@@ -40,13 +41,18 @@ func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 	}
 
 	files := map[string]history.Input{}
+	unvouched := map[string]history.Input{}
 	for _, earlier := range t.steps {
 		isKept := func(path string) bool { return p.isKeptByMake(earlier, path) }
 		if !slices.ContainsFunc(p.record.Current(earlier), isKept) {
 			continue
 		}
+		isLost := p.hasLostFile(earlier)
 		for path, old := range p.record.LoadInputs(earlier).Files {
 			f, isReceived := own.Checked[path]
+			if isLost && isReceived && f.SHA256 != old.SHA256 && !p.isRebuiltFrom(earlier, path, f) {
+				unvouched[path] = old
+			}
 			switch {
 			case own.Checked == nil:
 				files[path] = old
@@ -57,10 +63,44 @@ func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 		}
 	}
 	maps.Copy(files, own.Files)
+	maps.Copy(files, unvouched)
 
 	key := []string{s.Key()}
 	maps.DeleteFunc(files, func(_ string, f history.Input) bool { return slices.Equal(f.Writers, key) })
 	return files
+}
+
+// hasLostFile reports whether a file of a run is gone, which make has kept and another command has read.
+func (p *Project) hasLostFile(s *history.Step) bool {
+	isLost := map[string]bool{}
+	for _, path := range p.record.Current(s) {
+		if p.isKeptByMake(s, path) && !exists(path) {
+			isLost[path] = true
+		}
+	}
+	if len(isLost) == 0 {
+		return false
+	}
+
+	for _, reader := range p.byKey {
+		if reader.done == nil || reader == p.byStep[s] {
+			continue
+		}
+		for path, in := range p.record.LoadInputs(reader.done).Files {
+			if in.Job != "" && isLost[p.withoutLinks(path)] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isRebuiltFrom reports whether a later run has continued a build, and has written files from a version of an input.
+func (p *Project) isRebuiltFrom(earlier *history.Step, path string, version history.Input) bool {
+	return slices.ContainsFunc(p.laterBuilds(earlier), func(s *history.Step) bool {
+		f, isRead := p.record.LoadInputs(s).Files[path]
+		return isRead && len(s.Outputs) > 0 && f.Allows(version)
+	})
 }
 
 // origin returns the run that answers for the bytes of an input, or nil.
@@ -105,17 +145,26 @@ func (p *Project) isKeptAsBuilt(s *history.Step) bool {
 	return len(present) > 0 && !slices.ContainsFunc(present, func(path string) bool { return !p.isKeptByMake(s, path) })
 }
 
-// isBuiltAfter reports whether a later run of make, or of a command with the same outputs, may have read a file as it is.
+// isBuiltAfter reports whether a later run of a build may have read a file as it is.
 func (p *Project) isBuiltAfter(ctx context.Context, earlier *history.Step, path string) bool {
-	for s := range p.byStep {
-		if !s.IsDelivered || !s.Started.After(earlier.Started) || !s.IsMake() && !sharesOutput(s, earlier) {
+	return slices.ContainsFunc(p.laterBuilds(earlier), func(s *history.Step) bool {
+		f, isRead := p.record.LoadInputs(s).Files[path]
+		return isRead && p.compare(ctx, path, f) == history.Same
+	})
+}
+
+// laterBuilds returns the runs that have continued a run of make. Building another target from the same sources does not.
+func (p *Project) laterBuilds(earlier *history.Step) (steps []*history.Step) {
+	for s, t := range p.byStep {
+		if !s.IsDelivered || !s.Started.After(earlier.Started) {
 			continue
 		}
-		if f, isRead := p.record.LoadInputs(s).Files[path]; isRead && p.compare(ctx, path, f) == history.Same {
-			return true
+		mayHaveFinished := earlier.HasFailed && s.IsMake()
+		if t == p.byStep[earlier] || mayHaveFinished || sharesOutput(s, earlier) {
+			steps = append(steps, s)
 		}
 	}
-	return false
+	return steps
 }
 
 func sharesOutput(a, b *history.Step) bool {

@@ -11,7 +11,7 @@ import (
 // This file is about steps that update a file in place. A site cannot always tell that from overwriting the file.
 
 // writersBefore returns the tasks that have prepared a file for t, in order. Runs of one script are trials, which
-// prepare nothing, unless the update is certain.
+// prepare nothing, unless the update is certain. That includes a run through another command, such as "make test".
 func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 	hasOtherScript := false
 	for _, key := range in.Writers {
@@ -26,7 +26,8 @@ func (p *Project) writersBefore(t *task, in history.Input) (writers []*task) {
 			continue
 		}
 		writers = append(writers, writer)
-		hasOtherScript = hasOtherScript || !isSameScript(writer, t)
+		isTrial := isSameScript(writer, t) || p.callsScriptOf(t, writer) || p.callsScriptOf(writer, t)
+		hasOtherScript = hasOtherScript || !isTrial
 	}
 	if !hasOtherScript && !in.IsUpdated {
 		return nil
@@ -38,6 +39,11 @@ func (t *task) lacksScript() bool { return t.last().Main != "" && !exists(t.last
 
 func isSameScript(a, b *task) bool {
 	return a == b || a.last().Main != "" && a.last().Main == b.last().Main
+}
+
+// callsScriptOf reports whether a task has certainly read the script or program of another one.
+func (p *Project) callsScriptOf(caller, t *task) bool {
+	return caller.done != nil && p.inputsOf(caller.done)[t.last().Main].Access == script.Read
 }
 
 // addUsedUp adds an input that was rewritten or removed.

@@ -214,7 +214,13 @@ func TestStatesAndCommands(t *testing.T) {
 		{"a:1 >1.txt; sum <1.txt >s; b:2 >2.txt; a:2 >2.png", "[s] up to date", ""},
 		{"a:1 >1.txt; plot:1 <1.txt >s; a:2 >2.txt; plot:2 <2.txt >t", "[s] up to date", ""},
 		{"a <p >x >log; b >y >log; edit p", "[log y] up to date", "a"},
-		{"a <p >x >y; b >x; c <x >z; edit p", "a will overwrite x", "a b c"},
+		{"a <p >x >y; b >x; c <x >z; edit p", "[x] up to date: but a will overwrite x", "a b c"},
+		{"a <p >x >y; b >x; c <x >z; edit p", "[z] up to date", "a b c"},
+		{"a <p >x >y; b <q >x; c <x >z; edit p; edit q", "[z] out of date: needs x", "a b c"},
+		{"a:1 <a <p >x; test <a <p ?x >x >y; edit p; a:1 <a <p ?x >x; c <x >z", "[z] up to date", "test a:1 c"},
+		{"a:1 <a <p >x; test <a <p ?x >x; edit p; a:1 <a <p ?x >x; c <x >z", "[z] up to date", ""},
+		{"a:1 <a <p >x; test <a <p ?x >x; edit p", "[x] out of date: p has changed", "test"},
+		{"test <a <p >x; a:1 <a <p ?x >x; edit p", "[x] out of date: p has changed", "a:1"},
 	} {
 		w := newWorld(t)
 		w.do(c.events)

@@ -37,6 +37,13 @@ func TestHarmlessChanges(t *testing.T) {
 		{model + "make; " + clean + "edit notes", "[out] up to date", ""},
 		{model + clean + "edit m.c", "[out] out of date: needs exe", "make exe:1"},
 		{model + clean + "edit par", "exe:1 needs the deleted exe", "make exe:1"},
+		{model + "edit m.c; make; " + clean + "edit notes", "[out] out of date: needs exe", "make exe:1"},
+		{model + "edit m.c; make; rm exe", "m.c has changed", "make exe:1"},
+		{model + "edit m.c; make; rm exe; gmake <m.c >other", "m.c has changed", "make exe:1"},
+		{model + "edit m.c; make; rm exe; accept m.c", "[out] up to date", ""},
+		{model + "edit m.c; make; rm m.o", "built nothing from your edit of m.c", ""},
+		{"make <Makefile >exe; sim <exe >out; edit Makefile; make <Makefile; rm exe", "Makefile has changed", "make sim"},
+		{"make <m <k >a >b; sim <b >out; edit m; make <m >a; rm b", "[out] up to date", ""},
 		{model + "rm exe; edit par", "exe:1 needs the deleted exe", "make exe:1"},
 		{"make <m.c >m.o >lib.a; rm m.o", "[lib.a] up to date", ""},
 		{"make <m.c >m.o >lib.a; rm lib.a", "lib.a is missing", "make"},
@@ -118,7 +125,8 @@ func TestOnlyCodeChangesNotebook(t *testing.T) {
 func TestEditThatMakeHasNotRead(t *testing.T) {
 	const build = "make <Makefile <m <k >mo >ko >exe; edit m; "
 	for events, isWarned := range map[string]bool{
-		"make <Makefile": true,
+		"make <Makefile":        true,
+		"make; gmake <m >other": true,
 		"make <Makefile; cat <m >copy; edit k; make <k <mo >ko >exe": true,
 		"make; accept m; edit m; make":                               true,
 
