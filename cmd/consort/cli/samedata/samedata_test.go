@@ -115,6 +115,8 @@ func TestCompare(t *testing.T) {
 		"gzip differs":   {pack(image("abc")), pack(image("abd")), samedata.Different, "data at byte 2"},
 		"gzip cut":       {pack("a\n"), pack("a\n")[:len(pack("a\n"))-3], samedata.Different, "not well-formed"},
 
+		"other words":   {"a\nmade: Tue\n", "a\nmade: Wed\n", samedata.Different, `"made: Tue"`},
+		"long line":     {strings.Repeat("a", 99) + "x\n", strings.Repeat("a", 99) + "y\n", samedata.Different, `"…` + strings.Repeat("a", 50) + `x"`},
 		"line ends":     {"a,b\n1,2\n", "a,b\r\n1,2", samedata.SameData, "differ only in line endings"},
 		"mark":          {"a,b\n", "\uFEFFa,b\n", samedata.SameData, "the byte-order mark"},
 		"encoding":      {"é\n", "\xe9\n", samedata.SameData, "the encoding"},

@@ -79,7 +79,35 @@ func (c *comparer) compareLines(p, q string, n int, logs [2]logForm) Result {
 	if p == q {
 		return sameData
 	}
-	return changed(c.compareWords(p, q), "the bytes differ in line %d", n)
+	if c.compareWords(p, q) { // Result.Largest shows the numbers
+		return changed(true, "the bytes differ in line %d", n)
+	}
+	p, q = excerpts(p, q)
+	return different("the bytes differ in line %d (%q, now %q)", n, p, q)
+}
+
+// excerpts shortens two lines to the part around their first difference.
+func excerpts(p, q string) (string, string) {
+	const before, most = 50, 80
+	a, b := []rune(p), []rune(q)
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+
+	start := max(0, same-before)
+	cut := func(line []rune) string {
+		end := min(len(line), start+most)
+		text := string(line[start:end])
+		if start > 0 {
+			text = "…" + text
+		}
+		if end < len(line) {
+			text += "…"
+		}
+		return text
+	}
+	return cut(a), cut(b)
 }
 
 func areSameRow(a, b []string) bool { return len(a) > 1 && slices.Equal(a, b) }
