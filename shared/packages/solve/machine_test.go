@@ -58,6 +58,17 @@ func TestEditKeepsOtherVersions(t *testing.T) {
 	a.wantStep("r.txt", asItIs, nil, "core=1", "plot=1", "!Choosing")
 }
 
+func TestOwnVersionIsNoNews(t *testing.T) {
+	lock := func(version string) *packages.Lock {
+		own := packages.Package{Kind: packages.Wheel, Name: "nbody", Version: version, Source: packages.StubMark + version}
+		core := packages.Package{Kind: packages.Wheel, Name: "core", Version: version}
+		return &packages.Lock{Environments: []packages.Environment{{Platform: "linux-64", Packages: []packages.Package{core, own}}}}
+	}
+	if got := strings.Join(changedVersions(lock("1"), lock("2"), false), ", "); got != "core 1 to 2" {
+		t.Errorf("got %q, want only the change of core", got)
+	}
+}
+
 func TestLockFitsTheOldestSite(t *testing.T) {
 	a := newAuthor(t)
 	for version, tag := range map[string]string{"1": "manylinux_2_28", "2": "manylinux_2_34"} {

@@ -45,9 +45,13 @@ func (p *Project) previousLock() *packages.Lock {
 	return other
 }
 
-// changedVersions describes the packages that two locks have in different versions. old may be nil.
-func changedVersions(old, next *packages.Lock) (changed []string) {
+// changedVersions describes the packages that two locks have in different versions. old may be nil. Without an update,
+// a package that the list names by its path or URL has the version that the user has given it.
+func changedVersions(old, next *packages.Lock, isUpdate bool) (changed []string) {
 	for _, pkg := range next.Environments[0].ByName() {
+		if pkg.Source != "" && !isUpdate {
+			continue
+		}
 		before := old.For(next.Environments[0].Platform).ByName()
 		isSame := func(b packages.Package) bool { return b.Kind == pkg.Kind && b.Name == pkg.Name }
 		i := slices.IndexFunc(before, isSame)

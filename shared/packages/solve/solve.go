@@ -220,7 +220,7 @@ func (p *Project) reportLock(path string, lock *packages.Lock) {
 	}
 
 	p.progressf("Locked the packages for %s.", lock.Environments[0].Summary())
-	switch changed := changedVersions(old, lock); {
+	switch changed := changedVersions(old, lock, p.update != nil); {
 	case changed == nil:
 	case p.update != nil:
 		p.progressf("Updated: %s.", strings.Join(changed, ", "))
