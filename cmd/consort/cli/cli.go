@@ -45,7 +45,8 @@ type App struct {
 	caFile                   string // the flag --ca of the commands that have it
 	output                   outputFormat
 	quiet                    bool
-	loggedInTo               string // the server whose stored login is used
+	loggedInTo               string  // the server whose stored login is used
+	logEnd                   *logEnd // set once the logs of a job are copied
 
 	python *pythonCall // set if the Python package has called the program
 }

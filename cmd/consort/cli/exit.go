@@ -66,6 +66,9 @@ func (a *App) reportError(err error) int {
 	if err == nil {
 		return exitOK
 	}
+	if err.Error() != "" {
+		a.endLogLine()
+	}
 	if a.loggedInTo != "" && httpStatus(err) == http.StatusUnauthorized {
 		fmt.Fprintf(a.Err, "consort: your login at %s has expired or was revoked; run consort login\n", safeText(a.loggedInTo))
 		return exitAuth

@@ -64,6 +64,8 @@ func (f *scriptFiles) finish(ctx context.Context) {
 		case topic == identical && f.said[written] != nil: // they share a line
 		case topic == written && f.said[identical] != nil:
 			f.notify("%s: %s; %s: %s", topic.text, project.Some(paths), delivery.Identical, project.Some(f.pathsOf(identical)))
+		case topic == topicOf(delivery.Removed) && len(paths) > 1:
+			f.notify("%s: %s", topic.text, filesSummary(paths))
 		case topic.isFact:
 			f.news.Say(news.Topic{Text: topic.text, IsUrgent: true, IsAside: true}, paths...)
 		case topic.isWarning:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"consort/cmd/consort/cli/receive"
+	"consort/cmd/consort/cli/streams"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -28,6 +30,7 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	r.logEnd = new(logEnd)
 	var logs errgroup.Group
 	var hasEnded atomic.Bool
 	startLogs := sync.OnceFunc(func() {
@@ -47,6 +50,9 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 			}
 			if stream == "stderr" && isTerminal(to) && origin.InPlace == "" {
 				out, closeOut = withOwnPaths(out, closeOut, origin)
+			}
+			if !isTerminal(to) && os.SameFile(streams.Stat(to), streams.Stat(r.Err)) {
+				out = io.MultiWriter(out, r.logEnd)
 			}
 			out = io.MultiWriter(out, &r.logTail)
 			logs.Go(func() error {

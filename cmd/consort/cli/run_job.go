@@ -160,6 +160,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 			return err
 		}
 	}
+	r.warnOfUnbuiltEdits(ctx, job, origin)
 	r.explainFailure(ifFailed(job), origin)
 	if r.python != nil && job.Phase != string(uws.Archived) { // Python reports a failure of the script itself
 		return nil

@@ -1,14 +1,18 @@
 package cli
 
 import (
+	"context"
 	"path"
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/hashindex"
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/joblog"
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
+	"consort/cmd/consort/cli/status"
 	"consort/shared/definition"
 	"consort/shared/delivery"
 	"consort/shared/shellword"
@@ -34,6 +38,21 @@ func scriptAmong(words []string) string {
 		return ""
 	}
 	return words[max(0, i)]
+}
+
+// warnOfUnbuiltEdits says that make has succeeded, but has ignored an edit.
+func (r *scriptRun) warnOfUnbuiltEdits(ctx context.Context, job *userapi.Job, origin *receive.Origin) {
+	if job.Phase != string(uws.Completed) || !origin.Step.IsMake() {
+		return
+	}
+	top := origin.Step.Project
+	hashes := hashindex.Open(r.stateDir(), top)
+	defer hashes.Save()
+
+	p := status.New(origin.Record, top, realPath("."))
+	for _, warning := range p.UnbuiltEdits(ctx, history.NewDisk(hashes), "", job.ID) {
+		r.news.Warnf("Warning: %s", safeLine(warning))
+	}
 }
 
 // ifFailed returns a job if its script has failed, and otherwise nil.
@@ -74,7 +93,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 		r.insist("The job did not get the git repository. Add %s, which uploads its whole history.", withOptions([]string{git}))
 	case r.script == nil, slices.ContainsFunc(job.Warnings(), isAdviceOnModule):
 	case joblog.LacksSoftware(log):
-		r.script.AdviseOnList()
+		r.script.AdviseOnList(joblog.LacksProgram(log))
 	case lastAttempt(job).ExitCode != nil && (isSilent || joblog.LacksFile(log)):
 		others := r.script.Addable()
 		if isGitLeftOut && isSilent && others != nil {

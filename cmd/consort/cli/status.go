@@ -276,17 +276,21 @@ func fileCells(e status.Entry) []string {
 	case len(e.Files) == 1, len(e.Files) <= mostLines && e.Sweep == "":
 		return e.Files
 	}
+	return []string{filesSummary(e.Files)}
+}
 
-	dir := path.Dir(e.Files[0])
-	for _, file := range e.Files {
+// filesSummary names several files by their common directory.
+func filesSummary(files []string) string {
+	dir := path.Dir(files[0])
+	for _, file := range files {
 		for dir != path.Dir(dir) && !strings.HasPrefix(file, dir+"/") {
 			dir = path.Dir(dir)
 		}
 	}
 	if dir == "." {
-		return []string{fmt.Sprintf("%s and %d more", e.Files[0], len(e.Files)-1)}
+		return fmt.Sprintf("%s and %d more", files[0], len(files)-1)
 	}
-	return []string{fmt.Sprintf("%s/ (%s)", dir, study.Count(len(e.Files), "file"))}
+	return fmt.Sprintf("%s/ (%s)", dir, study.Count(len(files), "file"))
 }
 
 func ageText(t time.Time) string {

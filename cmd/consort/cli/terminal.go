@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/mattn/go-isatty"
@@ -81,7 +82,25 @@ func (a *App) printMessage(line string) {
 	if isTerminal(a.Err) {
 		display.Message(a.Err, line+"\n")
 	} else {
+		a.endLogLine()
 		fmt.Fprintln(a.Err, line)
+	}
+}
+
+// logEnd gets a copy of the logs that share a file or pipe with the messages.
+type logEnd struct{ isInLine atomic.Bool }
+
+func (e *logEnd) Write(p []byte) (int, error) {
+	if len(p) > 0 {
+		e.isInLine.Store(p[len(p)-1] != '\n')
+	}
+	return len(p), nil
+}
+
+// endLogLine lets the next message begin a line, if a job has left its last line unfinished.
+func (a *App) endLogLine() {
+	if a.logEnd != nil && a.logEnd.isInLine.Swap(false) {
+		fmt.Fprintln(a.Err)
 	}
 }
 

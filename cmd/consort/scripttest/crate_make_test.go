@@ -38,3 +38,18 @@ func TestUnreadFilesAreNamedAfterAFailure(t *testing.T) {
 	u.ok(in+crateOf+"b; "+runCrate, "!did not read")
 	u.want(1, in+crateOf+"c; "+runCrate, "did not read (supply them with --input): log")
 }
+
+func TestEditThatMakeIgnores(t *testing.T) {
+	testenv.Need(t, "make")
+	u := atDev(t)
+	in := enter("header")
+	const warning = `built nothing from your edit of h, although an earlier run read the old content. Run the command again as "make -B prog"`
+	u.ok(in+`echo 'echo 1' >h; touch .editorconfig; printf 'prog:\n\tcp h prog; cp h a.o\nclean:\n\trm prog a.o\n' >Makefile
+		consort run make prog; consort run sh -c 'sh prog >answer'`, "!Warning", "!editorconfig")
+	u.ok(in+"echo 'echo 2' >h; consort run make prog", warning)
+	u.ok(in+"consort run make prog", "!Warning")
+	u.ok(in+crateOf+"answer", warning)
+
+	u.ok(in+"consort run make -B prog; consort run sh -c 'sh prog >answer'; "+crateOf+"answer; consort status --check", "!Warning")
+	u.ok(in+"consort run make clean", "/ (2 files)\n", "!/a.o")
+}

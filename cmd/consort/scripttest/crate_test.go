@@ -233,8 +233,8 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 		echo 'cat -n .index >fig' >plot.sh; consort run --fetch .index get.sh`, "Not downloaded", ".cookies")
 	u.ok(in + "consort run --with .index plot.sh; rm draft; echo redacted >notes")
 
-	const missing = "the jobs' versions of "
-	u.ok(in+crateOf+"fig", "never downloaded (add with --with): .cache, .cookies\n", missing+"draft, notes, which")
+	const missing = "changed or deleted (leave out with --without): "
+	u.ok(in+crateOf+"fig", "never downloaded (add with --with): .cache, .cookies\n", missing+"draft, notes\n")
 	wantNotInCrate(u, "Sadr")
 	u.ok(in+runCrate, "fig: identical", ".cookies: not compared", "leaves out this hidden file", "!different")
 
@@ -256,7 +256,7 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 	in = enter("passed")
 	job := u.ok(in + submitStep + "sh -c 'seq 9 >.state; seq 8 >.other'")
 	u.ok(in + "consort job wait " + job + "; consort run sh -c 'cat -n $0 >fig' consort:" + job + "/files/.state")
-	u.ok(in+crateOf+"fig; "+runCrate, "(add with --with): .other\n", missing+".state, which", "fig: identical")
+	u.ok(in+crateOf+"fig; "+runCrate, "(add with --with): .other\n", missing+".state\n", "fig: identical")
 }
 
 func TestCrateOfOutputsWithSecrets(t *testing.T) {

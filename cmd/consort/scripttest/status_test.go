@@ -157,7 +157,7 @@ func statusWithReferences(u *user) {
 	u.update(`echo flawed >in.dat`, "needs the results of a.sh") // its retraction must not hit the files of other subtests
 	u.ok("cat b.out", "yxflawed")
 	u.update(`consort prov retract a.out --reason wrong --yes`, "out of date: a.out is retracted")
-	u.want(1, `consort prov retract in.dat --reason wrong --yes; consort status --check`, "because in.dat is retracted", "!To update")
+	u.want(1, `consort prov retract in.dat --reason wrong --yes; consort status --check`, "out of date: in.dat is retracted", "!To update", "!Warning", "!To update")
 }
 
 func linksOfFiles(u *user) {

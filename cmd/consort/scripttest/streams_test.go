@@ -114,3 +114,11 @@ func TestStatusVouchesOnlyForWholeCommands(t *testing.T) {
 	u.ok(in+"cp input.dat ~/outside; consort run model.sh <~/outside >lacking.txt; consort status", "is not passed", "!lacking.txt")
 	u.ok(in+"consort run --without '*.dat' model.sh <input.dat", "left out by --without")
 }
+
+func TestMessagesBeginALine(t *testing.T) {
+	u := atDev(t)
+	u.ok(`consort run sh -c 'printf open; touch a' >~/log 2>&1; cat ~/log`, "open\nDownloaded: a")
+	u.ok(`consort run sh -c 'printf open; kill -SEGV $$' >~/log 2>&1 || cat ~/log`, "open\n", "!openconsort")
+	u.ok(`consort run sh -c 'printf open; touch b' >~/out 2>~/log; cat ~/log ~/out; echo .`, "open.", "!\n\n")
+	u.ok(`consort run -q printf open >~/log 2>&1; cat ~/log; echo .`, "open.")
+}

@@ -2,10 +2,13 @@ package history
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/pelletier/go-toml/v2"
 
 	"consort/shared/filelist"
 	"consort/shared/notebook"
@@ -38,7 +41,7 @@ func (d *Disk) CompareInput(ctx context.Context, path string, f Input) Change {
 	if f.Code == "" && f.Accepted.Code == "" {
 		return Edited
 	}
-	if now := readNotebook(path); now.Code != "" && f.Allows(now) {
+	if now := readCode(path); now.Code != "" && f.Allows(now) {
 		return Same
 	}
 	return Edited
@@ -55,7 +58,7 @@ func (r *Record) Accept(ctx context.Context, disk *Disk, s *Step, isMeant func(p
 			}
 			f.Accepted = Accepted{Content: disk.Content(ctx, path)}
 			if f.Job == "" {
-				f.Accepted.Code = readNotebook(path).Code
+				f.Accepted.Code = readCode(path).Code
 			}
 			files[path] = f
 			hasChanged = true
@@ -73,32 +76,61 @@ func (r *Record) Accept(ctx context.Context, disk *Disk, s *Step, isMeant func(p
 	return hasChanged
 }
 
-// NoteCode sets Input.Code for the user's notebooks. A notebook that a job has produced is read for its outputs.
+// NoteCode sets Input.Code for the user's own files. A notebook that a job has produced is read for its outputs.
 func (in *Inputs) NoteCode() {
 	for path, f := range in.Files {
 		if f.Job != "" {
 			continue
 		}
-		if now := readNotebook(path); now.Code != "" && now.SHA256 == f.SHA256 {
+		if now := readCode(path); now.Code != "" && now.SHA256 == f.SHA256 {
 			f.Code = now.Code
 			in.Files[path] = f
 		}
 	}
 }
 
-// readNotebook returns the SHA-256 and the Code of a notebook. For any other file it returns the zero value, and so only
-// the bytes are compared.
-func readNotebook(path string) Input {
-	if !strings.EqualFold(filepath.Ext(path), ".ipynb") {
+// readCode returns the SHA-256 and the Code of a notebook or a pyproject.toml. For any other file it returns the zero
+// value, and so only the bytes are compared.
+func readCode(path string) Input {
+	var codeOf func(data []byte) ([]byte, error)
+	switch {
+	case strings.EqualFold(filepath.Ext(path), ".ipynb"):
+		codeOf = codeCells
+	case filepath.Base(path) == "pyproject.toml":
+		codeOf = withoutOwnVersion
+	default:
 		return Input{}
 	}
+
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return Input{}
 	}
-	n, err := notebook.Parse(data)
+	code, err := codeOf(data)
 	if err != nil {
 		return Input{}
+	}
+	return Input{Content: Content{SHA256: filelist.Hash(data)}, Code: filelist.Hash(code)}
+}
+
+// withoutOwnVersion returns the settings of a pyproject.toml, except the version number of the project itself.
+func withoutOwnVersion(data []byte) ([]byte, error) {
+	var settings map[string]any
+	if err := toml.Unmarshal(data, &settings); err != nil {
+		return nil, err
+	}
+	project, _ := settings["project"].(map[string]any)
+	tools, _ := settings["tool"].(map[string]any)
+	poetry, _ := tools["poetry"].(map[string]any)
+	delete(project, "version")
+	delete(poetry, "version")
+	return json.Marshal(settings)
+}
+
+func codeCells(data []byte) ([]byte, error) {
+	n, err := notebook.Parse(data)
+	if err != nil {
+		return nil, err
 	}
 
 	code := []byte(n.Language())
@@ -107,5 +139,5 @@ func readNotebook(path string) Input {
 			code = fmt.Appendf(code, "%q%q", cell.Source, cell.Metadata.Tags) // a tag can skip a cell
 		}
 	}
-	return Input{Content: Content{SHA256: filelist.Hash(data)}, Code: filelist.Hash(code)}
+	return code, nil
 }

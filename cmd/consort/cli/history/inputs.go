@@ -45,7 +45,7 @@ type Input struct {
 	IsOfRow      bool `json:"isOfRow,omitempty"`
 	IsOfOtherRow bool `json:"isOfOtherRow,omitempty"` // the sweep has this row from an earlier command
 
-	Code     string   `json:"code,omitempty"`    // the SHA-256 of a notebook's code cells
+	Code     string   `json:"code,omitempty"`    // the SHA-256 of the part that matters, see readCode
 	Accepted Accepted `json:"accepted,omitzero"` // by "consort status --accept"
 
 	// If a job has produced the file:

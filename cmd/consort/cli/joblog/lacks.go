@@ -35,14 +35,19 @@ func (t *Tail) String() string {
 var (
 	missesFile = lazyregexp.New(`(?i)no such|not found|not exist|n't exist|cannot|can't|could not|couldn't|unable to|` +
 		`no rule to make|missing|failed to|(error|problem) (open|read)ing|not a (file|directory)`)
-	missesGit      = lazyregexp.New(`(?i)not a git repo|GitRepositoryError|["'/]\.git\b[^.]|unable to detect version`)
-	missesSoftware = lazyregexp.New(`ModuleNotFoundError|ImportError|No module named|no package called|` +
-		`(: |command )not found|could not be (started|found)|exit code 127|No such file or directory: '[\w-]+'`)
-	pathLike = lazyregexp.New(`'[^']+'|"[^"]+"|‘[^’]+’|[^\s"'‘’:,;()<>=\x60]+`)
+	missesGit     = lazyregexp.New(`(?i)not a git repo|GitRepositoryError|["'/]\.git\b[^.]|unable to detect version`)
+	missesPackage = lazyregexp.New(`ModuleNotFoundError|ImportError|No module named|no package called`)
+	missesProgram = lazyregexp.New(`(: |command )not found|could not be (started|found)|exit code 127|No such file or directory: '[\w-]+'`)
+	pathLike      = lazyregexp.New(`'[^']+'|"[^"]+"|‘[^’]+’|[^\s"'‘’:,;()<>=\x60]+`)
 )
 
 // LacksSoftware reports whether a log complains of a missing package or program.
-func LacksSoftware(log string) bool { return missesSoftware.MatchString(log) }
+func LacksSoftware(log string) bool { return missesPackage.MatchString(log) || LacksProgram(log) }
+
+// LacksProgram reports whether a log complains of a missing program, and of no package.
+func LacksProgram(log string) bool {
+	return missesProgram.MatchString(log) && !missesPackage.MatchString(log)
+}
 
 // LacksFile reports whether a log seems to complain of a file.
 func LacksFile(log string) bool { return missesFile.MatchString(log) }

@@ -212,7 +212,11 @@ func TestMessagesAboutLists(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.reportLists(list)
-	s.AdviseOnList()
+	s.AdviseOnList(true)
+	if got := notes.String(); !strings.Contains(got, "as a conda package") || strings.Contains(got, "missing package") {
+		t.Errorf("got %q, want the advice to take a missing program from conda", got)
+	}
+	s.AdviseOnList(false)
 	if strings.Contains(notes.String(), "Not used") || !strings.Contains(notes.String(), "--packages none") {
 		t.Errorf("got %q, want no unused list, and --packages none", notes)
 	}

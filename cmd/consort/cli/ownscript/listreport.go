@@ -104,9 +104,15 @@ const withoutList = "the job uses the site's software. To use your active conda 
 	"--packages current."
 
 // AdviseOnList says how to give a job the package or the program that it has lacked.
-func (s *Script) AdviseOnList() {
-	switch file := s.dependencies.used.File; {
-	case file != "" && file != lists.Current.File:
+func (s *Script) AdviseOnList(isProgram bool) {
+	file := s.dependencies.used.File
+	isList := file != "" && file != lists.Current.File
+	takesConda := strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml") || strings.Contains(file, "pixi.")
+	switch {
+	case isList && isProgram && !takesConda:
+		s.Insistf("The job ran with the dependencies in %s. If the missing program is not on PyPI, list it as a conda "+
+			"package in environment.yml, with your other dependencies, and add --packages environment.yml.", file)
+	case isList:
 		s.Insistf("The job ran with the dependencies in %s. Add the missing package there, or use the site's "+
 			"software with --packages %s.", file, NoPackages)
 	case file == "" && s.Image == "" && s.whyNoList() == "" && !s.dependencies.hasList:

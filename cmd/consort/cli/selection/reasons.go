@@ -121,6 +121,12 @@ var topics = map[Reason]news.Topic{
 	TooLarge: news.Urgent("Warning: these parts of the project are large, so they are uploaded only with --yes"),
 }
 
+// toolSettings are hidden files for editors, linters and hosting services. No user expects a job to get them.
+var toolSettings = []string{
+	".editorconfig", ".clang-format", ".clang-tidy", ".flake8", ".pylintrc", ".pre-commit-config.yaml", ".mailmap",
+	".readthedocs.yaml", ".readthedocs.yml", ".travis.yml", ".codecov.yml", ".zenodo.json", ".dockerignore", ".nojekyll",
+}
+
 // Notes returns the messages about the list. isUsedHere selects the hidden files that do their work on this machine.
 func (l *List) Notes(isUsedHere func(p string) bool) news.Notes {
 	notes := maps.Clone(l.remarks)
@@ -128,6 +134,7 @@ func (l *List) Notes(isUsedHere func(p string) bool) news.Notes {
 		switch {
 		case why.Message() == "", l.sent[p].Reason.IsNamed(), project.IsHidden(p) && isUsedHere(p):
 		case path.Base(p) == project.OptionsFile:
+		case why == Hidden && slices.Contains(toolSettings, path.Base(p)):
 		case why == TooMany || why == TooLarge:
 			notes.Add(topics[why], group(p))
 		default:

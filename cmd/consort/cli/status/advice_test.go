@@ -121,3 +121,32 @@ func TestNoNeedlessAdvice(t *testing.T) {
 		t.Errorf("have\n%s\nwant a command for the empty file, and no warning", lines)
 	}
 }
+
+func TestFailureHoldsUpNoOtherCommand(t *testing.T) {
+	const hint = "crash has failed. If you no longer need that command, run: consort status --forget j1"
+	w := newWorld(t)
+	w.do("crash >info !fail")
+	if r, lines := w.report(); len(r.Hints) > 0 {
+		t.Errorf("have\n%s\nwant no hint about the latest command", lines)
+	}
+
+	w.do("show <info >page; fit <model >chain; edit model")
+	w.want(hint, "consort run fit; consort run crash; consort run show")
+	w.do("crash >info !fail")
+	w.want(hint, "consort run fit; consort run crash; consort run show")
+}
+
+func TestWarningsRepeatNothing(t *testing.T) {
+	for events, want := range map[string]int{
+		"fit:A >chain; plot <chain >A; fit:B >chain":                          0,
+		"fit:A >chain; plot:A <chain >A; fit:B >chain; plot:B <chain >B":      1,
+		"f <code >cache >out; f <code <cache >out; plot <out >fig; edit code": 1,
+		"f:1 <f <a >out; plot <out >fig; tex <fig >pdf; edit a; rm f":         1,
+	} {
+		w := newWorld(t)
+		w.do(events)
+		if r, lines := w.report(); len(r.Warnings) != want {
+			t.Errorf("%s\n%s\nwant %d warnings", events, lines, want)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/history"
+	"consort/shared/lazyregexp"
 	"consort/shared/script"
 )
 
@@ -49,6 +50,32 @@ func (p *Project) findIntermediates() {
 					p.isIntermediate[p.withoutLinks(path)] = true
 				}
 			}
+		}
+	}
+	for _, t := range p.tasks {
+		p.addSnapshots(t)
+	}
+}
+
+var numbers = lazyregexp.New(`\d+`)
+
+// addSnapshots treats a long series of numbered outputs as one: if any of its files is intermediate, all are.
+func (p *Project) addSnapshots(t *task) {
+	const mostSingleResults = 5
+	series := map[string][]string{}
+	for _, path := range t.files {
+		dir, name := filepath.Split(path)
+		pattern := dir + numbers.ReplaceAllString(name, "0")
+		series[pattern] = append(series[pattern], path)
+	}
+
+	for _, paths := range series {
+		isRead := slices.ContainsFunc(paths, func(path string) bool { return p.isIntermediate[path] })
+		if !isRead || len(paths) <= mostSingleResults {
+			continue
+		}
+		for _, path := range paths {
+			p.isIntermediate[path] = true
 		}
 	}
 }

@@ -114,7 +114,7 @@ func (p *Project) commands(shell Shell) []string {
 	}
 
 	lines := []string{}
-	for _, t := range p.tasks {
+	for _, t := range failuresLast(p.tasks) {
 		lines = append(lines, w.linesOf(t)...)
 	}
 	return lines
@@ -130,7 +130,7 @@ func (w commandWriter) linesOf(t *task) []string {
 	case !t.mustRun && s.Sweep == "":
 		return []string{w.attach(t.awaited, w.quote(t.awaited.ID))}
 	case t.obstacle != "":
-		w.notef("No command can be suggested for %s, because %s.", title(s), t.obstacle)
+		w.explainObstacle(t)
 		return nil
 	case w.isLater[t]:
 		w.notef("After these commands, run consort status again to get the command for %s.", title(s))
@@ -165,6 +165,14 @@ func (w commandWriter) linesOf(t *task) []string {
 		return []string{line}
 	}
 	return []string{line, w.attach(s, `"$`+variable+`"`)}
+}
+
+// explainObstacle says why a task has no command, unless a row or another warning has said that.
+func (p *Project) explainObstacle(t *task) {
+	if t.obstacle != t.reason && !p.isExplained[t.obstacle] {
+		p.notef("No command can be suggested for %s, because %s.", title(t.last()), t.obstacle)
+	}
+	p.isExplained[t.obstacle] = true
 }
 
 // attach returns the command that delivers the files of a job. It works in any directory, unless it names a file.

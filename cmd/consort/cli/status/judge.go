@@ -19,13 +19,15 @@ type verdict struct {
 	reason string
 
 	mustRun   bool
-	isInLine  bool          // it must run only because an earlier command will overwrite a file
+	isInLine  bool          // it must run although its files are correct, as far as they exist
 	mustForce bool          // a sweep would find no change by itself
 	obstacle  string        // why no command helps
 	edited    []string      // outputs
 	awaited   *history.Step // the run whose files will replace those here
 
 	hasSharedChange bool // in a file that all rows of a sweep get
+
+	lacking string // says which deleted output is wanted, see lack
 
 	assumption string // under which it is up to date, see blind.go
 }
@@ -60,6 +62,13 @@ func (v *verdict) repeat(reason string) {
 	if v.state == UpToDate {
 		v.reason = reason
 	}
+}
+
+// lack asks for a run that restores a deleted output. That says nothing against the results of later tasks, so the state
+// changes only after these have inherited it.
+func (v *verdict) lack(reason string) {
+	v.lacking = cmp.Or(v.lacking, reason)
+	v.repeat("")
 }
 
 func (v *verdict) block(reason string) {
@@ -202,7 +211,7 @@ func (p *Project) judgeOutput(ctx context.Context, t *task, path string) {
 
 	switch {
 	case change == history.Missing && !p.isIntermediate[path]:
-		t.outdate(Outdated, p.shown(path)+" is missing")
+		t.lack(p.shown(path) + " is missing")
 	case change == history.Edited && !isAccepted:
 		t.outdate(Outdated, p.shown(path)+" was edited")
 		t.edited = append(t.edited, path)
@@ -322,10 +331,16 @@ func (p *Project) propagate() {
 					again = true
 				}
 				if isDue && !n.mustRun && n.isDeleted() {
-					n.outdate(Outdated, fmt.Sprintf("%s needs the deleted %s", title(t.last()), p.shown(n.path)))
+					n.lack(fmt.Sprintf("%s needs the deleted %s", title(t.last()), p.shown(n.path)))
 					again = true
 				}
 			}
+		}
+	}
+
+	for _, t := range p.tasks {
+		if t.lacking != "" {
+			t.find(Outdated, t.lacking)
 		}
 	}
 }

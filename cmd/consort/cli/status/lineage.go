@@ -98,6 +98,7 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 	p.staleSources[source] = true
 	if !t.isBlind() {
 		t.obstacle = "a new run would use " + p.shown(path) + " again"
+		p.isExplained[t.obstacle] = true // by warnOfStaleFiles
 	}
 	return true
 }
@@ -111,7 +112,7 @@ func (p *Project) warnOfStaleFiles() {
 	}
 }
 
-// judgeOtherMaker looks for an input that now comes from another command. That is a correction, or a second variant.
+// judgeOtherMaker looks for an input that now comes from another command, which is a second variant.
 func (p *Project) judgeOtherMaker(t *task) {
 	for _, in := range t.inputs {
 		if in.maker == nil || in.Writers == nil {
@@ -127,13 +128,15 @@ func (p *Project) judgeOtherMaker(t *task) {
 		if before.last().IsMake() && in.maker.last().IsMake() { // "make model" and "make" follow the same rule
 			continue
 		}
+		if !p.hasSuccessor(t, in.maker) { // a correction, which the row and the command cover
+			continue
+		}
 
 		p.notef("%s was produced from %s, but its input %s now comes from %s. To keep the earlier result, run "+
 			`"consort status --forget %s".`,
 			p.some(t.files), title(before.last()), p.shown(in.path), title(in.maker.last()), t.done.ID)
-		if p.hasSuccessor(t, in.maker) {
-			t.block(p.shown(in.path) + " no longer comes from " + title(before.last()))
-		}
+		t.block(p.shown(in.path) + " no longer comes from " + title(before.last()))
+		p.isExplained[t.obstacle] = true
 		return
 	}
 }

@@ -35,7 +35,7 @@ func TestEarlierRuns(t *testing.T) {
 		{"w <n >z/0 >z/1; edit n; w <n <z/1 >z/0 -z/1", "[z/0] up to date", ""},
 		{"f:1 <p >x; f:2 ?x >x; edit p", "[x] up to date", ""},
 		{fit + "fit:B >chain; plot:B <chain >B", "A was produced from fit:A, but its input chain now comes from fit:B", ""},
-		{fit + "fit:B >chain", "chain now comes from fit:B", "plot:A"},
+		{fit + "fit:B >chain", "[A] out of date: chain has changed", "plot:A"},
 		{fit + "plot:B <chain >B; fit:B >chain; plot:B <chain >B", "chain has changed", "plot:A"},
 		{nights + "edit raw/3/b.dat", "[out] up to date", ""},
 		{nights + "edit raw/3/a.dat", "raw/3/a.dat is new", ""},

@@ -2,11 +2,13 @@ package status
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
 	"consort/shared/script"
+	"consort/shared/shellword"
 )
 
 // make decides by itself which of its files are out of date. So a successful run stands for the earlier runs of the same
@@ -112,13 +114,19 @@ func (p *Project) origin(reader *history.Step, path string, in history.Input) *h
 	return s
 }
 
-// warnOfUnbuiltEdits names the sources that make has accepted although no run has read them since their edit.
-func (p *Project) warnOfUnbuiltEdits(ctx context.Context, t *task) {
-	if unbuilt := p.unbuiltEdits(ctx, t); unbuilt != nil {
-		p.notef("%s has built nothing from your edit of %s, although an earlier run read the old content. Check the "+
-			"prerequisites in the Makefile, touch the edited file, and run the command again. If the edit is harmless, run "+
-			`"consort status --accept %s".`, title(t.done), p.some(unbuilt), p.shown(unbuilt[0]))
+// unbuiltWarnings names the sources that make has accepted although no run has read them since their edit.
+func (p *Project) unbuiltWarnings(ctx context.Context, tasks []*task) (warnings []string) {
+	for _, t := range tasks {
+		unbuilt := p.unbuiltEdits(ctx, t)
+		if unbuilt == nil {
+			continue
+		}
+		forced := shellword.Join(slices.Insert(slices.Clone(t.done.Words), 1, "-B"))
+		warnings = append(warnings, fmt.Sprintf("%s has built nothing from your edit of %s, although an earlier run read the "+
+			`old content. Run the command again as "%s", and check the prerequisites in the Makefile. If the edit is `+
+			`harmless, run "consort status --accept %s".`, title(t.done), p.some(unbuilt), forced, p.shown(unbuilt[0])))
 	}
+	return warnings
 }
 
 func (p *Project) unbuiltEdits(ctx context.Context, t *task) (unbuilt []string) {

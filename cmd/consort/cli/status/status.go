@@ -6,6 +6,7 @@
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
 //   - blind.go: the files that a job may have read, and that no other rule compares
+//   - failures.go: commands that may fail again
 //   - commands.go: the lines to paste, which have no text from a server except valid ids
 package status
 
@@ -84,6 +85,7 @@ type Project struct {
 	stale          map[string]string // the files that a new run would use again, with the reasons
 	staleSources   map[string]bool   // whose edits these files lack
 	isPrinted      map[string]bool   // see history.Step.PrintedTo
+	isExplained    map[string]bool   // the obstacles that a row or a warning names
 	warnings       []string
 }
 
@@ -96,6 +98,7 @@ func New(record *history.Record, top, here string) *Project {
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
+		isExplained: map[string]bool{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {
@@ -132,10 +135,10 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
 		p.warnOfRepeats(t)
 		p.warnOfStages(t)
-		p.warnOfUnbuiltEdits(ctx, t)
 	}
 	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
-	r.Warnings = p.warnings
+	r.Warnings = append(p.warnings, p.unbuiltWarnings(ctx, p.tasks)...)
+	r.Hints = append(r.Hints, p.failureHints()...)
 	return r
 }
 

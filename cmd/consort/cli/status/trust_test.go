@@ -9,11 +9,12 @@ import (
 
 func TestHarmlessChanges(t *testing.T) {
 	const (
-		chain = "fit <model <a.fits >chain; plot <chain <style >fig; "
-		build = "make <m <k >mo >fo >exe; sim <exe >out; edit m; make <m <fo >mo >exe; sim <exe >out; "
-		cache = "f <raw >cache >out; f <cache >out; "
-		model = "make <m.c >m.o >m.mod >exe; exe:1 <exe <par >out; "
-		clean = "gmake <m.o <m.mod <exe -m.o -m.mod -exe; "
+		chain     = "fit <model <a.fits >chain; plot <chain <style >fig; "
+		build     = "make <m <k >mo >fo >exe; sim <exe >out; edit m; make <m <fo >mo >exe; sim <exe >out; "
+		snapshots = "sim <p >x.10 >x.20 >x.30 >x.40 >x.50 >x.60 >z; plot <x.20 >fig; "
+		cache     = "f <raw >cache >out; f <cache >out; "
+		model     = "make <m.c >m.o >m.mod >exe; exe:1 <exe <par >out; "
+		clean     = "gmake <m.o <m.mod <exe -m.o -m.mod -exe; "
 	)
 	for _, c := range []struct{ events, text, commands string }{
 		{build + "edit notes", "[exe fo mo] up to date", ""},
@@ -56,7 +57,14 @@ func TestHarmlessChanges(t *testing.T) {
 		{chain + "edit chain; accept chain; edit model", "overwrite your edits", "fit plot"},
 		{build + "edit k; accept k", "[out] up to date", ""},
 		{cache + "edit raw; accept raw", "[out] up to date", ""},
-		{"f <code <raw >cache >out; f <code <cache >out; edit code", "a new run would use cache again", ""},
+		{"f <code <raw >cache >out; f <code <cache >out; edit code", "may use them again: cache", ""},
+
+		{snapshots + "rm x.40", "[x.10 x.20 x.30 x.50 x.60 z] up to date", ""},
+		{snapshots + "rm x.10; rm x.20; rm x.30; rm x.40; rm x.50; rm x.60", "[fig] up to date", ""},
+		{snapshots + "rm x.20; rm x.40; edit p", "[fig] out of date: needs x.20", "sim plot"},
+		{snapshots + "rm z", "out of date: z is missing\n[fig] up to date", "sim plot"},
+		{"sim >fig1 >fig2; tex <fig1 >pdf; rm fig2", "fig2 is missing\n[pdf] up to date", "sim tex"},
+		{chain + "sum <chain >s; rm chain; edit style", "[s] up to date", "fit plot sum"},
 
 		{chain + "rm chain", "[fig] up to date", ""},
 		{chain + "rm chain; edit model", "[fig] out of date: needs chain", "fit plot"},
@@ -146,4 +154,21 @@ func TestEditThatMakeHasNotRead(t *testing.T) {
 			t.Errorf("%s\n%s\nwant a warning about m: %t", events, lines, isWarned)
 		}
 	}
+}
+
+func TestOwnVersionChangesNoResult(t *testing.T) {
+	w := newWorld(t)
+	save := func(version, numpy string) {
+		data := "[project]\nversion = '" + version + "'\ndependencies = ['numpy==" + numpy + "']\n"
+		if err := os.WriteFile(filepath.Join(w.dir, "pyproject.toml"), []byte(data), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	save("0.1.0", "2")
+	w.do("sim <pyproject.toml >out")
+	save("0.1.10", "2")
+	w.want("[out] up to date", "")
+	save("0.1.10", "2.1")
+	w.want("pyproject.toml has changed", "consort run sim")
 }
