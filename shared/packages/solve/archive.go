@@ -64,15 +64,14 @@ func namesIn(source string) (names []string) {
 	}
 }
 
-// projectFiles returns the regular files of a folder, without by-products and installed environments.
+// projectFiles returns the files and links of a folder, without by-products and installed environments.
 func projectFiles(dir string) (names []string) {
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
-		isEnvironment := func(mark string) bool { return exists(filepath.Join(dir, name, mark)) }
 		switch {
 		case err != nil, name == ".":
-		case entry.Type().IsRegular():
+		case entry.Type().IsRegular(), entry.Type() == fs.ModeSymlink:
 			names = append(names, name)
-		case entry.IsDir() && (byProduct.MatchString("/"+name) || isEnvironment("pyvenv.cfg") || isEnvironment("conda-meta")):
+		case entry.IsDir() && (byProduct.MatchString("/"+name) || isEnvironment(filepath.Join(dir, name))):
 			return fs.SkipDir
 		}
 		return nil
@@ -123,6 +122,19 @@ func (p *Project) packSources(ctx context.Context, source string) (pkg packages.
 			return pkg, err
 		}
 	}
+	original := p.realPath(source)
+	work := workCopy{root: filepath.Join(p.realPath(dir), "copy"), isLeftOut: p.withheldIn(original)}
+	for _, needed := range []string{"pyproject.toml", "setup.py", "setup.cfg"} {
+		if file := filepath.Join(original, needed); exists(file) && work.isLeftOut(file) {
+			return pkg, fmt.Errorf("%s has compiled code, and the site needs its %s to build it; upload that file", name, needed)
+		}
+	}
+	if err := p.copyFolders(ctx, work, original); err != nil {
+		return pkg, err
+	}
+	source = below(work.root, original)
+	own := projectFiles(source) // before the build adds any
+
 	if err := p.buildSdist(ctx, source, dir); err != nil {
 		if isOfNetwork(err) {
 			return pkg, fmt.Errorf("%s cannot be built: %w", name, err)
@@ -141,26 +153,41 @@ func (p *Project) packSources(ctx context.Context, source string) (pkg packages.
 	m := sdistName.FindStringSubmatch(built[0])
 	pkg = packages.Package{Kind: packages.Archive, Name: packages.Normal(m[1]), Version: m[2], Channel: fromLocal}
 	pkg.File = archiveTop(pkg) + ".zip"
-	packed, err := packFiles(archiveTop(pkg), p.filesToPack(unpacked, source))
+	packed, err := packFiles(archiveTop(pkg), filesToPack(unpacked, source, own))
 	if err != nil {
 		return pkg, err
 	}
+	p.noteLeftOutSources(name, original, own)
 	err = p.Keep(&pkg, packed)
 	return pkg, err
 }
 
-// buildSdist leaves no egg-info in the project, where it would hide the installed metadata.
-func (p *Project) buildSdist(ctx context.Context, source, out string) error {
-	before := eggInfos(source)
-	args := []string{"build", "--sdist", "--out-dir", out, source}
-	_, err := p.uv(ctx, noCompilers, args...)
-	if err != nil && strings.Contains(err.Error(), noCompiler) { // as with Meson
-		_, err = p.uv(ctx, nil, args...)
+// noteLeftOutSources names the headers and sources that a build at the site may miss.
+func (p *Project) noteLeftOutSources(name, dir string, packed []string) {
+	left := slices.DeleteFunc(projectFiles(dir), func(file string) bool {
+		return !includedSource.MatchString(file) && !compiledSource.MatchString(file) || slices.Contains(packed, file)
+	})
+	if len(left) > 0 {
+		p.warnf("The site builds %s without %d files that are not uploaded, such as %s. If the build needs one, add it with --with.",
+			name, len(left), strings.Join(left[:min(3, len(left))], ", "))
 	}
-	for _, name := range eggInfos(source) {
-		if !slices.Contains(before, name) {
-			_ = os.RemoveAll(filepath.Join(source, name)) // pip leaves it, too
-		}
+}
+
+// buildSdist must get a copy of the project.
+func (p *Project) buildSdist(ctx context.Context, source, out string) error {
+	before, _ := os.ReadDir(source) // it was just written
+	args := []string{"build", "--sdist", "--out-dir", out, source}
+	env := noCompilers
+	_, err := p.uv(ctx, env, args...)
+	if err != nil && strings.Contains(err.Error(), noCompiler) { // as with Meson
+		env = nil
+		_, err = p.uv(ctx, env, args...)
+	}
+
+	// setuptools collects the files in a folder NAME-VERSION, packs all that it finds there, and deletes the folder.
+	wasPacked := func(entry fs.DirEntry) bool { return exists(filepath.Join(out, entry.Name()+".tar.gz")) }
+	if err == nil && slices.ContainsFunc(before, wasPacked) {
+		_, err = p.uv(ctx, env, args...)
 	}
 	return err
 }
@@ -197,11 +224,11 @@ func (p *Project) checkOut(ctx context.Context, source, dir string) (string, err
 
 // filesToPack returns the paths of files by their names in the archive. "pip install ." needs no MANIFEST.in, so many
 // projects have none, and their source archives lack headers and the files that setup.py reads.
-func (p *Project) filesToPack(unpacked, project string) map[string]string {
+func filesToPack(unpacked, project string, names []string) map[string]string {
 	files := map[string]string{}
 	described := description(project)
-	for _, name := range projectFiles(project) {
-		if includedSource.MatchString(name) && !p.isWithheldHeader(filepath.Join(project, name)) || described[name] != "" {
+	for _, name := range names {
+		if (includedSource.MatchString(name) || described[name] != "") && exists(filepath.Join(project, name)) {
 			files[name] = filepath.Join(project, name)
 		}
 	}
@@ -223,10 +250,6 @@ func (p *Project) filesToPack(unpacked, project string) map[string]string {
 		})
 	}
 	return files
-}
-
-func (p *Project) isWithheldHeader(file string) bool {
-	return p.IsWithheld != nil && includedSource.MatchString(file) && p.IsWithheld(file)
 }
 
 // packFiles returns a zip file that has the same bytes on every machine.

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"consort/shared/packages"
@@ -109,6 +110,15 @@ func (p *Project) buildWheel(
 
 	name := filepath.Base(withoutLogins(source))
 	p.notef("Building a wheel from %s.", name)
+	isFolder := info != nil && info.IsDir()
+	original := p.realPath(source)
+	if isFolder {
+		work := workCopy{root: filepath.Join(p.realPath(dir), "copy")}
+		if err := p.copyFolders(ctx, work, original); err != nil {
+			return pkg, err
+		}
+		source = below(work.root, original)
+	}
 	if repository.MatchString(source) {
 		_, err = p.run(ctx, env, p.tools.python, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", dir, source)
 	} else {
@@ -145,18 +155,40 @@ func (p *Project) buildWheel(
 	if err != nil {
 		return pkg, err
 	}
+	if isFolder && why == forList {
+		p.warnOfWithheld(pkg, original)
+		sums := map[string]string{} // with the files that the build has written
+		if hashTree(source, "", nil, sums) != nil || !hasOnly(p.Path(pkg), sums) {
+			pkg.Source = alwaysBuilt
+		}
+	}
 	return p.asWheel(ctx, e, pkg)
+}
+
+// warnOfWithheld does not leave such files out, because stored locks have wheels with them.
+func (p *Project) warnOfWithheld(wheel packages.Package, dir string) {
+	files, _ := readWheel(p.Path(wheel)) // it was just written
+	l := &layout{dir: dir, wheel: files, sources: listSources(dir, dir)}
+	isWithheld := p.withheldIn(dir)
+	isSent := func(source string) bool { return !isWithheld(filepath.Join(dir, source)) }
+	var names []string
+	for name := range files {
+		if found := l.originals(name); found != nil && !slices.ContainsFunc(found, isSent) && !versionFile.MatchString(name) {
+			names = append(names, found[0])
+		}
+	}
+	if names != nil {
+		slices.Sort(names)
+		p.warnf("Warning: the wheel %s is uploaded with files that you leave out of the job: %s. To keep them private, "+
+			"list the package with -e, or move them out of it.", wheel.File, strings.Join(names, ", "))
+	}
 }
 
 // hasEggInfo reports whether setuptools has a list of files from an earlier build. A locked wheel may depend on it.
 func hasEggInfo(dir string) bool {
-	return len(eggInfos(dir)) > 0
-}
-
-func eggInfos(dir string) []string {
 	atTop, _ := fs.Glob(os.DirFS(dir), "*.egg-info") // the patterns are valid
 	below, _ := fs.Glob(os.DirFS(dir), "*/*.egg-info")
-	return append(atTop, below...)
+	return len(atTop)+len(below) > 0
 }
 
 // repack removes from a wheel what differs between machines, so that a colleague builds the same bytes: dates, the umask,

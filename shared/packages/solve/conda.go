@@ -211,12 +211,23 @@ func (p *Project) condaPins(platform string) (pins []pin) {
 	return pins
 }
 
+// withChannelLogin adds the login of the list's channel, which micromamba leaves out of the URLs that it prints.
+func (p *Project) withChannelLogin(file string) string {
+	for _, channel := range p.list.Channels {
+		channel = strings.TrimRight(os.ExpandEnv(channel), "/") + "/"
+		if rest, isOfChannel := strings.CutPrefix(withoutLogins(file), withoutLogins(channel)); isOfChannel {
+			return channel + rest
+		}
+	}
+	return file
+}
+
 // downloadConda brings packages into the cache, and sets the SHA-256 of those for which a channel has none.
 func (p *Project) downloadConda(ctx context.Context, platform string, all []choice) error {
 	list, remote := "@EXPLICIT\n", map[string]*choice{}
 	for i := range all {
 		if c := &all[i]; !p.has(c.SHA256) && !strings.HasPrefix(c.url, "file:") {
-			list, remote[c.File] = list+c.url+"\n", c
+			list, remote[c.File] = list+p.withChannelLogin(c.url)+"\n", c
 		} else if err := p.download(ctx, c); err != nil {
 			return err
 		}

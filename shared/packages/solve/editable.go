@@ -10,7 +10,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"consort/shared/atomicfile"
 	"consort/shared/lazyregexp"
@@ -91,7 +90,6 @@ func (p *Project) loadEditable(ctx context.Context, e *packages.Environment, dir
 		return own, nil
 	}
 
-	start := time.Now()
 	whole, err := p.build(ctx, e, dir, forMetadata)
 	if err != nil {
 		return nil, err
@@ -99,7 +97,7 @@ func (p *Project) loadEditable(ctx context.Context, e *packages.Environment, dir
 	if whole.Kind == packages.Archive {
 		err = obstacle("it has compiled code")
 	} else {
-		own, err = p.withoutModules(whole, dir, start)
+		own, err = p.withoutModules(whole, dir)
 	}
 	if reason, is := errors.AsType[obstacle](err); is {
 		own = &editable{Wheel: whole, Obstacle: string(reason)}

@@ -28,6 +28,7 @@ type uvSettings struct {
 	Index    []index
 	Extra    []string `toml:"extra-index-url"`
 	Strategy string   `toml:"index-strategy"`
+	Links    []string `toml:"find-links"`
 
 	text   string // of the files, for the logins in their URLs
 	tables []any  // all that the files tell uv
@@ -46,6 +47,7 @@ func (p *Project) readUVSettings() (all uvSettings) {
 		_ = toml.Unmarshal(text, &doc)
 		all.Index = slices.Concat(all.Index, doc.Index, doc.Tool.UV.Index)
 		all.Extra = slices.Concat(all.Extra, doc.Extra, doc.Tool.UV.Extra)
+		all.Links = slices.Concat(all.Links, doc.Links, doc.Tool.UV.Links)
 		all.Strategy = cmp.Or(all.Strategy, doc.Strategy, doc.Tool.UV.Strategy)
 		all.text += string(text) + "\n"
 	}
@@ -90,24 +92,6 @@ func uvTable(text []byte, isOwnFile bool) map[string]any {
 	}
 	_ = toml.Unmarshal(text, &other)
 	return other.Tool.UV
-}
-
-// solverSettings returns what changes the choice of uv besides the list, for the key of a lock. It is nil for most users.
-func (p *Project) solverSettings() []any {
-	all := p.readUVSettings().tables
-	for _, name := range strings.Fields(`UV_DEFAULT_INDEX UV_INDEX_URL UV_INDEX UV_EXTRA_INDEX_URL UV_INDEX_STRATEGY
-		UV_EXCLUDE_NEWER UV_PRERELEASE UV_RESOLUTION`) {
-		if value := os.Getenv(name); value != "" {
-			all = append(all, name+"="+withoutLogins(value))
-		}
-	}
-	for _, name := range []string{"UV_CONSTRAINT", "UV_OVERRIDE", "PIP_CONSTRAINT"} {
-		for _, file := range strings.Fields(os.Getenv(name)) {
-			text, _ := readLimited(p.path(file)) // uv reports a missing file
-			all = append(all, name+"="+string(text))
-		}
-	}
-	return all
 }
 
 var (

@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
@@ -36,7 +35,6 @@ func (o obstacle) Error() string { return string(o) }
 type layout struct {
 	editable
 	dir     string
-	start   time.Time           // of the build
 	wheel   map[string][]byte   // by path
 	sources map[string][]string // the paths from dir, by their last parts
 
@@ -45,14 +43,14 @@ type layout struct {
 }
 
 // withoutModules makes the wheel of an editable package from its whole wheel.
-func (p *Project) withoutModules(whole packages.Package, dir string, start time.Time) (*editable, error) {
+func (p *Project) withoutModules(whole packages.Package, dir string) (*editable, error) {
 	wheel, err := readWheel(p.Path(whole))
 	if err != nil {
 		return nil, err
 	}
-	l, err := findLayout(wheel, dir, dir, start)
+	l, err := findLayout(wheel, dir, dir)
 	if err != nil && p.Root != "" { // as with package_dir = ../src
-		l, err = findLayout(wheel, dir, p.realPath(p.Root), start)
+		l, err = findLayout(wheel, dir, p.realPath(p.Root))
 	}
 	if err != nil {
 		return nil, err
@@ -62,7 +60,12 @@ func (p *Project) withoutModules(whole packages.Package, dir string, start time.
 	l.Wheel.SHA256 = ""
 	l.addFinder()
 	dropTexts(l.wheel)
-	return &l.editable, p.Keep(&l.Wheel, packWheel(l.wheel))
+	withURLs := packWheel(l.wheel)
+	dropURLs(l.wheel)
+	if err := p.Keep(&l.Wheel, packWheel(l.wheel)); err != nil {
+		return nil, err
+	}
+	return &l.editable, writeInCache(p.Path(l.Wheel)+forSolver, withURLs.String())
 }
 
 var (
@@ -71,10 +74,10 @@ var (
 )
 
 // findLayout looks for the sources below within. Its error is an obstacle.
-func findLayout(wheel map[string][]byte, dir, within string, start time.Time) (*layout, error) {
+func findLayout(wheel map[string][]byte, dir, within string) (*layout, error) {
 	l := &layout{
 		editable: editable{Copied: map[string]string{}},
-		dir:      dir, start: start, wheel: maps.Clone(wheel), sources: listSources(dir, within),
+		dir:      dir, wheel: maps.Clone(wheel), sources: listSources(dir, within),
 		renamed: map[string]string{}, generated: map[string]string{},
 	}
 	modules := map[string][]string{}
@@ -171,12 +174,12 @@ func (l *layout) takeOut(top string, files []string) error {
 	for _, name := range files {
 		module, isModule := strings.CutSuffix(name, ".py")
 		isModule = isModule && path.Base(module) != "__init__"
-		info, err := os.Stat(filepath.Join(l.dir, place+strings.TrimPrefix(name, top)))
+		original, err := os.ReadFile(filepath.Join(l.dir, place+strings.TrimPrefix(name, top)))
 		if err != nil && (!isModule || len(l.originals(name)) > 0) {
 			return obstacle("the package's build creates or moves " + name)
 		}
 
-		isGenerated := err != nil || info.ModTime().After(l.start) || versionFile.MatchString(name)
+		isGenerated := err != nil || !bytes.Equal(original, l.wheel[name]) || versionFile.MatchString(name)
 		if isModule && isGenerated {
 			l.generated[strings.ReplaceAll(module, "/", ".")] = string(l.wheel[name])
 		}

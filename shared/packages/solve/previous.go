@@ -14,6 +14,9 @@ import (
 
 func (p *Project) lastUsePath(cuda bool) string {
 	key := []any{p.realPath(p.Bundle.Definition.Packages.From), p.Bundle.Definition.Packages.Platforms, cuda}
+	if strategy := os.Getenv("UV_RESOLUTION") + os.Getenv("UV_PRERELEASE"); strategy != "" {
+		key = append(key, strategy) // uv does not keep the versions of another strategy either
+	}
 	return filepath.Join(p.Cache, "locks", packages.Fingerprint(key)+".last")
 }
 

@@ -30,11 +30,13 @@ func TestProjects(t *testing.T) {
 		{"editable", testEditable},
 		{"code", testWheelsLeaveCondaAlone},
 		{"archives", testArchives},
+		{"copy", testBuildsInCopy},
+		{"settings", testChangesBesidesList},
 		{"uv", testFilesOfUV},
 		{"lists", testListsAsTheyAre},
 	} {
 		t.Run(part.name, func(t *testing.T) {
-			testenv.SoakExcept(t, part.name, "steps", "code", "uv")
+			testenv.SoakExcept(t, part.name, "steps", "code", "uv", "copy")
 			a := newAuthor(t)
 			a.cache = cache
 			part.test(a)

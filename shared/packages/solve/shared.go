@@ -58,6 +58,7 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	if p.CUDA != "" {
 		p.warnIfNoCUDA(ownPath != path)
 	}
+	p.warnOfOtherBuilds()
 	if err := p.addExtra(ctx); err != nil {
 		return err
 	}
@@ -266,7 +267,7 @@ func (p *Project) useOrRenew(ctx context.Context, lock *packages.Lock, path stri
 	if err := p.useLock(lock); err != nil {
 		return err
 	}
-	if p.update == nil {
+	if p.update == nil && !p.hasUnreadParts() {
 		if isCurrent, err := p.isCurrent(ctx); err != nil || isCurrent {
 			return err
 		}

@@ -11,6 +11,7 @@
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
 //   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go, micromamba.go:
 //     the programs
+//   - workcopy.go: where builds run; settings.go: what else a lock depends on; installed.go: the active environment
 //   - archive.go: the source archives that sites build; toolchain.go: their compilers and build requirements
 package solve
 
@@ -52,6 +53,7 @@ type Project struct {
 	Extra      []string              // packages to add to the list's lock, by names that conda and pip share
 	Earlier    *definition.Bundle    // its lock is used as it is while it fits the list
 	IsEditable func(dir string) bool // reports whether jobs receive a folder, given by its absolute path
+	Installed  string                // the active environment, for a list that stands for it
 	// IsWithheld reports whether the user keeps a file from jobs, given by its absolute path.
 	IsWithheld func(file string) bool
 	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
@@ -140,12 +142,16 @@ func (p *Project) Lint() (warnings []string, err error) {
 }
 
 func (p *Project) readList() (*wanted.List, error) {
-	return wanted.Read(p.Bundle, func(name string) ([]byte, error) {
+	list, err := wanted.Read(p.Bundle, func(name string) ([]byte, error) {
 		if text, isInMemory := p.Lists[name]; isInMemory {
 			return text, nil
 		}
 		return readLimited(p.path(name))
 	})
+	if list != nil {
+		p.leaveHeaderToUV(list)
+	}
+	return list, err
 }
 
 func readLimited(path string) ([]byte, error) {

@@ -37,12 +37,12 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 			continue
 		}
 
-		source, _, err := p.fingerprint(r)
+		state, err := p.fingerprint(r)
 		if errors.Is(err, fs.ErrNotExist) {
 			p.noteMissing(r.Source)
 			continue
 		}
-		if err == nil && slices.ContainsFunc(lock.All(), func(l packages.Package) bool { return l.Source == source }) {
+		if err == nil && slices.ContainsFunc(lock.All(), state.isOf) {
 			continue
 		}
 		pkg, err := p.wheelOf(ctx, &lock.Environments[0], r) // a changed file need not be in the wheel
@@ -57,16 +57,31 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 var byProduct = regexp.MustCompile(
 	`/(\.git|\.DS_Store|__pycache__|[^/]+\.egg-info)$|^/(\.[^/]+|build|dist|venv|packages\.lock|definition\.toml)$`)
 
-// fingerprint returns Package.Source, and the SHA-256 of each local file.
-func (p *Project) fingerprint(r wanted.Requirement) (source string, sums map[string]string, err error) {
-	if !r.IsLocal() {
-		return packages.Fingerprint(r.Source), nil, nil
+// sourceState has the values of Package.Source for a requirement. An archive lacks the files that jobs do not receive.
+type sourceState struct{ ofWheel, ofArchive string }
+
+func (s sourceState) of(pkg packages.Package) string {
+	if pkg.Kind == packages.Archive {
+		return s.ofArchive
 	}
-	sums = map[string]string{}
-	err = hashTree(p.path(r.Source), "", nil, sums)
-	// With these files left out, the sources are packed again when the user adds one.
-	maps.DeleteFunc(sums, func(name, _ string) bool { return p.isWithheldHeader(p.path(r.Source) + name) })
-	return packages.Fingerprint(sums), sums, err
+	return s.ofWheel
+}
+
+func (s sourceState) isOf(pkg packages.Package) bool { return pkg.Source == s.of(pkg) }
+
+func (p *Project) fingerprint(r wanted.Requirement) (state sourceState, err error) {
+	if !r.IsLocal() {
+		return sourceState{packages.Fingerprint(r.Source), packages.Fingerprint(r.Source)}, nil
+	}
+	dir := p.realPath(r.Source)
+	sums := map[string]string{}
+	err = hashTree(dir, "", nil, sums)
+	state.ofWheel = packages.Fingerprint(sums)
+
+	isWithheld := p.withheldIn(dir)
+	maps.DeleteFunc(sums, func(name, _ string) bool { return name != "" && isWithheld(dir+name) })
+	state.ofArchive = packages.Fingerprint(sums)
+	return state, err
 }
 
 // hashTree follows links, as a build does.
@@ -125,12 +140,12 @@ func (p *Project) wheelOf(
 			err = fmt.Errorf("%s: %w", r.Where, err)
 		}
 	}()
-	source, _, err := p.fingerprint(r)
+	state, err := p.fingerprint(r)
 	if err != nil {
 		return pkg, fmt.Errorf("%w; give a directory or wheel on this machine, or the package's name in an index", err)
 	}
 	for _, old := range p.locked(e.Platform) {
-		if old.Source == source && p.has(old.SHA256) && (old.Kind == packages.Wheel || !p.NoBuilds) {
+		if state.isOf(old) && !hasVariable(r.Source) && p.has(old.SHA256) && (old.Kind == packages.Wheel || !p.NoBuilds) {
 			return old, nil
 		}
 	}
@@ -152,9 +167,9 @@ func (p *Project) wheelOf(
 	if err != nil {
 		return pkg, err
 	}
-	source, sums, err := p.fingerprint(r) // a build can write a file with the version
-	if pkg.Channel, pkg.Source = fromLocal, source; isFolder && pkg.Kind == packages.Wheel && !hasOnly(p.Path(pkg), sums) {
-		pkg.Source = alwaysBuilt
+	pkg.Channel = fromLocal
+	if pkg.Source != alwaysBuilt {
+		pkg.Source = state.of(pkg)
 	}
 	return pkg, err
 }

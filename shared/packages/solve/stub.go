@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
@@ -27,6 +28,29 @@ func dropTexts(wheel map[string][]byte) {
 			wheel[name] = append(bytes.TrimRight(header, "\n"), '\n')
 		}
 	}
+}
+
+// forSolver ends the name of a file next to a stub. That file still has the URLs of dependencies, and is never uploaded.
+const forSolver = ".solver"
+
+var urlOfDependency = lazyregexp.New(`(?m)^(Requires-Dist:[^@;\n]*?) *@ *\S*[^\s;]`)
+
+// dropURLs leaves only the names of dependencies, because a URL can have a login or a token. A site installs the
+// locked files, and does not look for dependencies.
+func dropURLs(wheel map[string][]byte) {
+	for name, content := range wheel {
+		if strings.HasSuffix(name, ".dist-info/METADATA") {
+			wheel[name] = []byte(urlOfDependency.ReplaceAllString(string(content), "$1"))
+		}
+	}
+}
+
+// pathForSolver returns the file of a package from which uv learns its dependencies.
+func (p *Project) pathForSolver(pkg packages.Package) string {
+	if file := p.Path(pkg) + forSolver; exists(file) {
+		return file
+	}
+	return p.Path(pkg)
 }
 
 // IsBareStub reports whether a stub wheel in the user's cache has only the project's name, authors and dependencies.

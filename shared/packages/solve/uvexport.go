@@ -20,27 +20,37 @@ func (p *Project) exported(ctx context.Context) (entries []pylockEntry, err erro
 		return p.pylock, nil
 	}
 
+	root, err := p.scratch()
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(root)
+	root = p.realPath(root)
+	if err := p.copyForUV(ctx, root); err != nil {
+		return nil, fmt.Errorf("copy the project for uv: %w", err)
+	}
+
 	project := p.list.UV
 	switch {
 	case project.Lock == "":
-		entries, err = p.exportCopy(ctx)
+		entries, err = p.exportUnlocked(ctx, root)
 	case slices.Contains(project.Options, "--frozen"), slices.Contains(project.Options, "--locked"):
-		entries, err = p.export(ctx, "")
+		entries, err = p.export(ctx, root)
 	default:
-		entries, err = p.exportCurrent(ctx)
+		entries, err = p.exportCurrent(ctx, root)
 	}
 	p.pylock = entries
 	return entries, err
 }
 
 // exportCurrent needs no network for a lock file that is up to date, be it for uv's indexes or for those of pip.
-func (p *Project) exportCurrent(ctx context.Context) ([]pylockEntry, error) {
+func (p *Project) exportCurrent(ctx context.Context, root string) ([]pylockEntry, error) {
 	for _, indexes := range [][]string{nil, p.tools.options} {
-		if entries, err := p.export(ctx, "", append([]string{"--locked", "--offline"}, indexes...)...); err == nil {
+		if entries, err := p.export(ctx, root, append([]string{"--locked", "--offline"}, indexes...)...); err == nil {
 			return entries, nil
 		}
 	}
-	return p.exportCopy(ctx)
+	return p.exportUpdated(ctx, root)
 }
 
 // uvPaths returns the absolute paths of the project's file and of its lock file, whether that exists or not.
@@ -50,7 +60,7 @@ func (p *Project) uvPaths() (file, lock string) {
 	return inRealDir(project.File), inRealDir(cmp.Or(project.Lock, project.File+".lock"))
 }
 
-// export runs "uv export" in the project, or in its copy below root.
+// export runs "uv export" in the copy below root.
 func (p *Project) export(ctx context.Context, root string, options ...string) ([]pylockEntry, error) {
 	file, lock := p.uvPaths()
 	dir := below(root, filepath.Dir(lock))
@@ -104,22 +114,27 @@ func (p *Project) runUsersUV(ctx context.Context, args []string) ([]byte, error)
 	return out, shortenUnreachable(err)
 }
 
-// exportCopy lets uv update or create the lock file in a copy of the project.
-func (p *Project) exportCopy(ctx context.Context) ([]pylockEntry, error) {
-	root, err := p.scratch()
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(root)
-	root = p.realPath(root)
+// copyForUV gives uv a place where it can update the lock file, and ask build backends for metadata.
+func (p *Project) copyForUV(ctx context.Context, root string) error {
 	file, lock := p.uvPaths()
-	if err := mirror(root, filepath.Dir(file), "uv.lock", filepath.Base(file), filepath.Base(lock)); err != nil {
-		return nil, fmt.Errorf("copy the project, so that uv can update its lock file: %w", err)
+	var dirs []string
+	for _, r := range p.list.Pip {
+		if info, err := os.Stat(p.path(r.Source)); r.IsLocal() && err == nil && info.IsDir() {
+			dirs = append(dirs, p.realPath(r.Source))
+		}
 	}
-	if p.list.UV.Lock == "" {
-		return p.exportUnlocked(ctx, root)
+	if err := os.MkdirAll(below(root, filepath.Dir(file)), 0o700); err != nil {
+		return err
 	}
+	if err := p.copyFolders(ctx, workCopy{root: root}, dirs...); err != nil {
+		return err
+	}
+	return mirror(root, filepath.Dir(file), "uv.lock", filepath.Base(file), filepath.Base(lock))
+}
 
+// exportUpdated lets uv update the lock file of the copy.
+func (p *Project) exportUpdated(ctx context.Context, root string) ([]pylockEntry, error) {
+	_, lock := p.uvPaths()
 	entries, err := p.export(ctx, root)
 	if err != nil && isOfNetwork(err) && p.tools.options != nil { // only pip's settings may name the user's mirror
 		entries, err = p.export(ctx, root, p.tools.options...)
@@ -197,6 +212,7 @@ func mirror(root, dir string, copied ...string) error {
 			from := filepath.Join(dir, entry.Name())
 			var err error
 			if slices.Contains(copied, entry.Name()) && !entry.IsDir() {
+				_ = os.Remove(below(root, from)) // it may be a link to the original
 				err = copyFile(below(root, from), from)
 			} else {
 				err = os.Symlink(from, below(root, from))

@@ -219,10 +219,7 @@ const newMark = ".new"
 // only solved the entries, and their lock stays in use until uv's files change.
 func (p *Project) pathWithUV(ofEntries string) (string, error) {
 	project := p.list.UV
-	var settings []any
-	if project == nil || project.Lock == "" {
-		settings = p.solverSettings()
-	}
+	settings := p.solverSettings()
 	isPlain := project == nil && (settings == nil || len(p.list.Pip) == 0)
 	if isPlain && exists(ofEntries) {
 		return ofEntries, nil

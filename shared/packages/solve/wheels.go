@@ -159,7 +159,7 @@ func (p *Project) requirements(
 			return nil, nil, &conflict{fmt.Sprintf("%s: %s is not compatible with %s; %s", r.Where, pkg.File, pythonOf(e), p.compiledAdvice())}
 		}
 		file := filepath.Join(dir, pkg.File) // uv reads its name
-		if err := copyFile(file, p.Path(pkg)); err != nil {
+		if err := copyFile(file, p.pathForSolver(pkg)); err != nil {
 			return nil, nil, err
 		}
 		lines = append(lines, strings.TrimSuffix(pkg.Name+extras+" @ "+fileURL(file)+" ;"+markers, " ;"))

@@ -11,12 +11,14 @@ import (
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
+	"consort/shared/lazyregexp"
 	"consort/shared/study"
 )
 
 // warnOfKeys names the uploaded lists that have the login of an index or a channel.
 func (s *Script) warnOfKeys(context.Context) error {
-	var exposed []string
+	var exposed, withToken []string
+	tokens := s.tokensOfIndexes()
 	for p, f := range s.files.All() {
 		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || isInstallerConfig(p)
 		if f.Info.Size() > study.MaxSearchedFile || !namesIndexes {
@@ -25,7 +27,15 @@ func (s *Script) warnOfKeys(context.Context) error {
 		content, _ := os.ReadFile(s.local(p)) // a directory has none
 		if study.FileHasKeys(content) {
 			exposed = append(exposed, p)
+		} else if slices.ContainsFunc(tokens, func(token string) bool { return strings.Contains(string(content), token) }) {
+			withToken = append(withToken, p)
 		}
+	}
+
+	if withToken != nil {
+		slices.Sort(withToken)
+		s.Warnf("Warning: these files are uploaded, and contain the URL of an index from your variables, whose path may "+
+			"have a token: %s. If it is a token, add --without FILE.", project.Some(withToken))
 	}
 
 	if exposed != nil {
@@ -34,6 +44,23 @@ func (s *Script) warnOfKeys(context.Context) error {
 			"credential to ~/.netrc, or add --without FILE.", project.Some(exposed))
 	}
 	return nil
+}
+
+var (
+	urlPath   = lazyregexp.New(`://[^/\s]+(/[^\s,]*)`)
+	tokenLike = lazyregexp.New(`/t/[^/]+|[A-Za-z0-9]{16,}|[0-9a-f-]{36}`)
+)
+
+// tokensOfIndexes returns the parts that look like tokens in the paths of the indexes that the user's variables name.
+func (s *Script) tokensOfIndexes() (tokens []string) {
+	for _, name := range strings.Fields(`UV_INDEX UV_DEFAULT_INDEX UV_INDEX_URL UV_EXTRA_INDEX_URL UV_FIND_LINKS
+		PIP_INDEX_URL PIP_EXTRA_INDEX_URL PIP_FIND_LINKS`) {
+		value, _ := s.lookupEnv(name)
+		for _, m := range urlPath.FindAllStringSubmatch(value, -1) {
+			tokens = append(tokens, tokenLike.FindAllString(m[1], -1)...)
+		}
+	}
+	return slices.DeleteFunc(tokens, func(token string) bool { return !strings.ContainsAny(token, "0123456789") })
 }
 
 // isInstallerConfig reports whether a path has settings of pip or conda.

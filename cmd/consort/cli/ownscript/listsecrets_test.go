@@ -31,3 +31,16 @@ func TestVariablesOfPrivateList(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenInPathOfIndex(t *testing.T) {
+	for index, want := range map[string]bool{"https://example.org/t/ab12/simple": true, "https://example.org/simple": false} {
+		p := newProject(t, "echo '-i "+index+"' >requirements.txt")
+		_, err := p.read(Command{LookupEnv: func(name string) (string, bool) {
+			value, isSet := map[string]string{"UV_INDEX": index}[name]
+			return value, isSet
+		}})
+		if got := strings.Contains(p.notes, "may have a token"); err != nil || got != want {
+			t.Errorf("%s gives a warning: %t (%v), want %t", index, got, err, want)
+		}
+	}
+}

@@ -114,6 +114,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 		Lists:    list.Exports,
 		Earlier:  s.Earlier,
 
+		Installed:    lists.ActivePrefix(),
 		IsWithheld:   func(file string) bool { return s.files.IsWithheld(s.Origin.Shown(file)) },
 		IsEarlierOwn: s.IsEarlierOwn,
 		NoBuilds:     s.NoBuilds || s.IsForOlderSite,

@@ -36,10 +36,10 @@ type List struct {
 	emptyMetadata map[string]File   // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }
 
-// IsWithheld reports whether a path is left out because git ignores it, or by --without.
+// IsWithheld reports whether a path is left out by --without, or because it may be private.
 func (l *List) IsWithheld(p string) bool {
 	for above := range project.WithFolders(p) {
-		if why := l.leftOut[above]; why == Ignored || why == Excluded {
+		if why := l.leftOut[above]; slices.Contains([]Reason{Ignored, Excluded, Hidden, Secret, PrivateModule}, why) {
 			return !l.Has(p)
 		}
 	}

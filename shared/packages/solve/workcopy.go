@@ -1,0 +1,153 @@
+package solve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Build backends write and delete files where they run, so they get a copy of the user's folder.
+
+// maxCopied is the size above which a copy for a wheel has a link to a file. Projects can hold much data.
+const maxCopied = 256 << 10
+
+// workCopy repeats folders at their own paths below root, so that relative paths stay valid.
+type workCopy struct {
+	root string
+	// isLeftOut is for a source archive, and gets absolute paths. Such a copy has no symbolic links.
+	isLeftOut func(file string) bool
+}
+
+// copyFolders fills a copy. The folders have absolute paths without links. Their neighbours become symbolic links.
+func (p *Project) copyFolders(ctx context.Context, c workCopy, dirs ...string) error {
+	var done []string
+	for _, dir := range slices.Sorted(slices.Values(dirs)) {
+		const slash = string(filepath.Separator)
+		if slices.ContainsFunc(done, func(parent string) bool { return strings.HasPrefix(dir+slash, parent+slash) }) {
+			continue
+		}
+		done = append(done, dir)
+		if err := c.add(dir, nil); err != nil {
+			return fmt.Errorf("copy %s for its build: %w", dir, err)
+		}
+		if err := p.addRepository(ctx, c.root, dir); err != nil {
+			return fmt.Errorf("copy the git repository of %s for its build: %w", dir, err)
+		}
+	}
+	for _, dir := range done {
+		if err := mirror(c.root, filepath.Dir(dir)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c workCopy) add(from string, parents []fs.FileInfo) error {
+	to := below(c.root, from)
+	info, err := os.Stat(from)
+	if err != nil { // a broken link
+		return nil
+	}
+	if !info.IsDir() {
+		return c.addFile(to, from, info)
+	}
+
+	isCircle := slices.ContainsFunc(parents, func(parent fs.FileInfo) bool { return os.SameFile(parent, info) })
+	if isCircle || parents != nil && isEnvironment(from) || strings.HasPrefix(c.root, from+string(filepath.Separator)+"tmp-") {
+		return nil
+	}
+	if target, err := filepath.EvalSymlinks(from); err == nil && target != from && c.isLeftOut == nil {
+		return os.Symlink(target, to)
+	}
+	if err := os.MkdirAll(to, 0o700); err != nil {
+		return err
+	}
+	entries, _ := os.ReadDir(from) // a build could not read it either
+	for _, entry := range entries {
+		if entry.Name() == ".git" || entry.Name() == "__pycache__" {
+			continue
+		}
+		if err := c.add(filepath.Join(from, entry.Name()), append(parents, info)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c workCopy) addFile(to, from string, info fs.FileInfo) error {
+	switch {
+	case !info.Mode().IsRegular(), c.isLeftOut != nil && c.isLeftOut(from):
+		return nil
+	case c.isLeftOut == nil && info.Size() > maxCopied:
+		return os.Symlink(from, to)
+	}
+	err := copyFile(to, from)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist) { // the build reports it, if it needs the file
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return errors.Join(os.Chmod(to, info.Mode().Perm()|0o600), os.Chtimes(to, info.ModTime(), info.ModTime()))
+}
+
+func isEnvironment(dir string) bool {
+	return exists(filepath.Join(dir, "pyvenv.cfg")) || exists(filepath.Join(dir, "conda-meta"))
+}
+
+// addRepository makes the copy a second working tree of the folder's git repository, without registering it there.
+// Backends take the version from git, so the copy must count as edited only if the original does.
+func (p *Project) addRepository(ctx context.Context, root, dir string) error {
+	out, err := p.run(ctx, nil, "git", "-C", dir, "rev-parse", "--show-toplevel", "--absolute-git-dir", "--git-common-dir")
+	paths := strings.Split(strings.TrimSpace(string(out)), "\n")
+	if err != nil || len(paths) != 3 { // no repository, or no git
+		return nil
+	}
+	top, own, common := filepath.Clean(paths[0]), paths[1], paths[2]
+	if !filepath.IsAbs(common) {
+		common = filepath.Join(dir, common)
+	}
+	copied := filepath.Join(below(root, top), ".git")
+	if exists(copied) {
+		return nil
+	}
+
+	if err := writeInCache(filepath.Join(copied, "commondir"), common); err != nil {
+		return err
+	}
+	shared, _ := fs.Glob(os.DirFS(own), "sharedindex.*") // the pattern is valid
+	for _, name := range append(shared, "HEAD", "index") {
+		if err := copyFile(filepath.Join(copied, name), filepath.Join(own, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+
+	for _, step := range [][2]string{{"--cached", "--assume-unchanged"}, {"--modified", "--no-assume-unchanged"}} {
+		names, err := p.run(ctx, nil, "git", "-C", top, "ls-files", "-z", step[0])
+		if err != nil {
+			return err
+		}
+		mark := exec.CommandContext(ctx, "git", "--git-dir", copied, "--work-tree", below(root, top),
+			"update-index", step[1], "-z", "--stdin")
+		mark.Dir = below(root, top)
+		mark.Stdin = strings.NewReader(string(names))
+		_ = mark.Run() // it fails during a merge, when the original counts as edited, too
+	}
+	return nil
+}
+
+// withheldIn returns a test for the files of a package's folder that jobs must not receive. If that holds for the whole
+// folder, the list has named the folder like a path of --with.
+func (p *Project) withheldIn(dir string) func(file string) bool {
+	if p.IsWithheld == nil || p.IsWithheld(filepath.Join(dir, "any file")) {
+		return func(string) bool { return false }
+	}
+	return func(file string) bool {
+		return filepath.Base(file) != ".f2py_f2cmap" && p.IsWithheld(file) // f2py would choose other types in silence
+	}
+}

@@ -1,0 +1,102 @@
+package solve
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"consort/shared/packages"
+)
+
+// fileOf returns the locked file of a package. Those that Consort packs are not compressed.
+func (a *author) fileOf(p *Project, name string) string {
+	all := p.Bundle.Definition.Lock.All()
+	data, _ := os.ReadFile(p.Path(all[slices.IndexFunc(all, func(pkg packages.Package) bool { return pkg.Name == name })]))
+	return string(data)
+}
+
+func testBuildsInCopy(a *author) {
+	address := os.Getenv("PIP_INDEX_URL") + "/far/far-1-py3-none-any.whl"
+	a.releaseWheel("far", "1", "")
+	for name, text := range map[string]string{
+		"r.txt": "./halo\n-e ./pure", "pure/setup.py": setup("pure", "1", "install_requires=['far @ "+address+"']"),
+		"halo/setup.py": setup("halo", "1", extension+", packages=['pkg']"), "halo/fast.c": "", "halo/pkg/__init__.py": "",
+		"halo/halo-1/chain.dat": "precious", "halo/pkg/local.py": "private", "shared/k.h": "linked header",
+	} {
+		a.write(a.dir+"/"+name, text)
+	}
+	a.run(a.dir, "ln", "-s", "../shared/k.h", "halo/k.h")
+	before := a.run(a.dir, "find", ".")
+
+	p := a.step(".", "r.txt")
+	p.IsWithheld = func(file string) bool { return strings.HasSuffix(file, "local.py") }
+	a.wantLocked(p, "far==1 halo==1 pure==1", "without your environment variables")
+	if after := a.run(a.dir, "find", "."); after != before {
+		a.Errorf("the project has\n%swant\n%s", after, before)
+	}
+	for text, want := range map[string]bool{"precious": false, "private": false, "linked header": true} {
+		if got := strings.Contains(a.fileOf(p, "halo"), text); got != want {
+			a.Errorf("the archive has %q: %t, want %t", text, got, want)
+		}
+	}
+	if strings.Contains(a.fileOf(p, "pure"), "secret") {
+		a.Error("want no password in the stub")
+	}
+}
+
+func testChangesBesidesList(a *author) {
+	a.releaseWheel("lim", "1", "")
+	a.releaseWheel("lim", "2", "")
+	index := os.Getenv("PIP_INDEX_URL")
+	a.write(a.dir+"/url.txt", "lim @ "+index+"/lim/lim-${VER}-py3-none-any.whl")
+	a.write(a.dir+"/remote.txt", "lim\n-c "+strings.TrimSuffix(index, "simple")+"c.txt")
+	a.write(a.dir+"/links.txt", "-f wheels\nown")
+	for _, version := range []string{"1", "2"} {
+		a.Setenv("VER", version)
+		a.wantLocked(a.step(".", "url.txt"), "lim=="+version, "")
+		a.write(a.served+"/c.txt", "lim=="+version)
+		a.wantLocked(a.step(".", "remote.txt"), "lim=="+version, "")
+
+		a.write(a.dir+"/wheels/README", "")
+		file, _ := distribution{"own", "1", "Summary: " + version + "\n"}.writeWheel(a.dir + "/wheels")
+		sum, _, _ := hashFile(file)
+		if lock, _ := a.lockStep(a.step(".", "links.txt")); !bytes.Contains(lock, []byte(sum)) {
+			a.Errorf("want build %s of the wheel in the lock", version)
+		}
+	}
+
+	a.write(a.dir+"/s/s.py", "# /// script\n# dependencies = ['lim']\n# ///\n")
+	a.write(a.dir+"/s/pyproject.toml", "[project]\nname='a'\nversion='1'\n[tool.uv]\nconstraint-dependencies=['lim<2']\n")
+	a.wantLocked(a.step("s", "s.py"), "lim==2", "")
+
+	a.write(a.dir+"/r.txt", "lim>=1")
+	a.wantLocked(a.step(".", "r.txt"), "lim==2", "")
+	a.Setenv("UV_RESOLUTION", "lowest")
+	a.wantLocked(a.step(".", "r.txt"), "lim==1", "")
+}
+
+func TestOtherBuildIsNoticed(t *testing.T) {
+	a := &author{T: t, dir: t.TempDir()}
+	const record = "six-1.dist-info/RECORD"
+	files := map[string][]byte{"six.py": []byte("public"), record: nil}
+	a.write(a.dir+"/six.whl", packWheel(files).String())
+	files, _ = readWheel(a.dir + "/six.whl")
+	for text, want := range map[string]bool{string(files[record]): false, "six.py,sha256=other,4\n": true} {
+		a.write(a.dir+"/lib/python3.13/site-packages/"+record, text)
+		if got := differsFromInstalled(a.dir+"/six.whl", a.dir); got != want {
+			t.Errorf("with the record %q, the builds differ: %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestCondaChannelWithLogin(t *testing.T) {
+	a := newAuthor(t)
+	a.run(a.served, "ln", "-s", "lab", "simple-lab")
+	t.Setenv("CONDA_CHANNELS", "conda-forge")
+	a.write(a.dir+"/e.yml", "channels: ['"+os.Getenv("PIP_INDEX_URL")+"-lab']\ndependencies: [base]")
+	if lock, _ := a.lockStep(a.step(".", "e.yml")); !bytes.Contains(lock, []byte("base-1")) || bytes.Contains(lock, []byte("secret")) {
+		t.Errorf("want base and no password in:\n%s", lock)
+	}
+}
