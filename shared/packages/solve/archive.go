@@ -157,19 +157,19 @@ func (p *Project) packSources(ctx context.Context, source string) (pkg packages.
 	if err != nil {
 		return pkg, err
 	}
-	p.noteLeftOutSources(name, original, own)
+	p.noteLeftOutHeaders(name, original, own)
 	err = p.Keep(&pkg, packed)
 	return pkg, err
 }
 
-// noteLeftOutSources names the headers and sources that a build at the site may miss.
-func (p *Project) noteLeftOutSources(name, dir string, packed []string) {
+// noteLeftOutHeaders names the headers that a build at the site may miss.
+func (p *Project) noteLeftOutHeaders(name, dir string, packed []string) {
 	left := slices.DeleteFunc(projectFiles(dir), func(file string) bool {
-		return !includedSource.MatchString(file) && !compiledSource.MatchString(file) || slices.Contains(packed, file)
+		return !includedSource.MatchString(file) || slices.Contains(packed, file)
 	})
 	if len(left) > 0 {
-		p.warnf("The site builds %s without %d files that are not uploaded, such as %s. If the build needs one, add it with --with.",
-			name, len(left), strings.Join(left[:min(3, len(left))], ", "))
+		p.warnf("The site builds %s without the headers that are not uploaded, such as %s. If the build needs one, "+
+			"add it with --with.", name, strings.Join(left[:min(3, len(left))], ", "))
 	}
 }
 

@@ -96,7 +96,8 @@ func TestStoredLocksStay(t *testing.T) {
 	sweep.Earlier = forged.Bundle
 	want("a sweep whose lock the server has replaced", sweep, top, "")
 
-	a.write(first.sharedPath(), string(other))
+	shared, _ := first.pathWithUV(first.sharedPath())
+	a.write(shared, string(other))
 	a.write(first.releasedPaths()[0]+supersededMark, "")
 	want("a step after an update", a.step(".", "env/r.txt"), []byte("3.13.2"), "")
 	sweep = a.step(".", "env/r.txt")

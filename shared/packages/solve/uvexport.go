@@ -189,7 +189,7 @@ func (p *Project) exportUnlocked(ctx context.Context, root string) ([]pylockEntr
 	if err := writeInCache(kept, string(text)); err != nil {
 		return nil, err
 	}
-	return p.export(ctx, root, "--frozen")
+	return p.export(ctx, root, append([]string{"--frozen"}, p.tools.options...)...) // it may download files, for their hashes
 }
 
 // below returns the place of an absolute path in a mirror. With an empty root, that is the path itself.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"consort/shared/packages"
+	"consort/shared/testenv"
 )
 
 // fileOf returns the locked file of a package. Those that Consort packs are not compressed.
@@ -72,6 +73,13 @@ func testChangesBesidesList(a *author) {
 	a.wantLocked(a.step("s", "s.py"), "lim==2", "")
 
 	a.write(a.dir+"/r.txt", "lim>=1")
+	a.write(a.dir+"/outer.txt", "-c inner.txt")
+	a.Setenv("PIP_CONSTRAINT", a.dir+"/outer.txt")
+	for _, version := range []string{"1", "2"} {
+		a.write(a.dir+"/inner.txt", "lim=="+version)
+		a.wantLocked(a.step(".", "r.txt"), "lim=="+version, "")
+	}
+	a.Setenv("PIP_CONSTRAINT", "")
 	a.wantLocked(a.step(".", "r.txt"), "lim==2", "")
 	a.Setenv("UV_RESOLUTION", "lowest")
 	a.wantLocked(a.step(".", "r.txt"), "lim==1", "")
@@ -98,5 +106,25 @@ func TestCondaChannelWithLogin(t *testing.T) {
 	a.write(a.dir+"/e.yml", "channels: ['"+os.Getenv("PIP_INDEX_URL")+"-lab']\ndependencies: [base]")
 	if lock, _ := a.lockStep(a.step(".", "e.yml")); !bytes.Contains(lock, []byte("base-1")) || bytes.Contains(lock, []byte("secret")) {
 		t.Errorf("want base and no password in:\n%s", lock)
+	}
+}
+
+func TestCopyIsEditedOnlyIfOriginalIs(t *testing.T) {
+	testenv.Need(t, "git")
+	a := &author{T: t, dir: t.TempDir()}
+	for _, name := range []string{"lib/a.py", "lib/private.py", "docs/index.md"} {
+		a.write(a.dir+"/"+name, "1")
+	}
+	a.commit(a.dir)
+	p := &Project{Dir: a.dir}
+	for _, want := range []string{"", " M lib/a.py\n"} {
+		work := workCopy{root: t.TempDir(), isLeftOut: func(file string) bool { return strings.HasSuffix(file, "private.py") }}
+		if err := p.copyFolders(t.Context(), work, p.realPath("lib")); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.run(below(work.root, p.realPath("lib")), "git", "status", "--porcelain", "-uno"); got != want {
+			t.Errorf("git reports %q for the copy, want %q", got, want)
+		}
+		a.write(a.dir+"/lib/a.py", "22")
 	}
 }
