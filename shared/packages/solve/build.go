@@ -152,6 +152,9 @@ func (p *Project) buildWheel(
 	if err == nil {
 		err = p.Keep(&pkg, plain)
 	}
+	if err == nil && isFolder && p.Bundle.Definition.Script != nil {
+		err = p.dropLogins(&pkg)
+	}
 	if err != nil {
 		return pkg, err
 	}

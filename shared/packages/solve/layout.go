@@ -44,7 +44,7 @@ type layout struct {
 
 // withoutModules makes the wheel of an editable package from its whole wheel.
 func (p *Project) withoutModules(whole packages.Package, dir string) (*editable, error) {
-	wheel, err := readWheel(p.Path(whole))
+	wheel, err := readWheel(p.pathForSolver(whole))
 	if err != nil {
 		return nil, err
 	}
@@ -57,15 +57,9 @@ func (p *Project) withoutModules(whole packages.Package, dir string) (*editable,
 	}
 
 	l.Wheel = whole
-	l.Wheel.SHA256 = ""
 	l.addFinder()
 	dropTexts(l.wheel)
-	withURLs := packWheel(l.wheel)
-	dropURLs(l.wheel)
-	if err := p.Keep(&l.Wheel, packWheel(l.wheel)); err != nil {
-		return nil, err
-	}
-	return &l.editable, writeInCache(p.Path(l.Wheel)+forSolver, withURLs.String())
+	return &l.editable, p.keepWithoutURLs(&l.Wheel, l.wheel)
 }
 
 var (

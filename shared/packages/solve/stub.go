@@ -30,19 +30,38 @@ func dropTexts(wheel map[string][]byte) {
 	}
 }
 
-// forSolver ends the name of a file next to a stub. That file still has the URLs of dependencies, and is never uploaded.
+// forSolver ends the name of a file next to a wheel. That file still has the URLs of dependencies, and is never uploaded.
 const forSolver = ".solver"
 
 var urlOfDependency = lazyregexp.New(`(?m)^(Requires-Dist:[^@;\n]*?) *@ *\S*[^\s;]`)
 
-// dropURLs leaves only the names of dependencies, because a URL can have a login or a token. A site installs the
-// locked files, and does not look for dependencies.
-func dropURLs(wheel map[string][]byte) {
+// keepWithoutURLs stores a wheel with only the names of its dependencies, because a URL can have a login or a token. A
+// site installs the locked files, and does not look for dependencies.
+func (p *Project) keepWithoutURLs(pkg *packages.Package, wheel map[string][]byte) error {
+	withURLs := packWheel(wheel)
 	for name, content := range wheel {
 		if strings.HasSuffix(name, ".dist-info/METADATA") {
 			wheel[name] = []byte(urlOfDependency.ReplaceAllString(string(content), "$1"))
 		}
 	}
+	pkg.SHA256 = ""
+	if err := p.Keep(pkg, packWheel(wheel)); err != nil {
+		return err
+	}
+	return writeInCache(p.Path(*pkg)+forSolver, withURLs.String())
+}
+
+var keyOfDependency = lazyregexp.New(`(?m)^Requires-Dist:.*https?://([^/\s]+@|\S*\?)`)
+
+// dropLogins is keepWithoutURLs for a whole wheel. A wheel without a login or a query keeps the bytes that locks name.
+func (p *Project) dropLogins(pkg *packages.Package) error {
+	wheel, err := readWheel(p.Path(*pkg))
+	for name, content := range wheel {
+		if strings.HasSuffix(name, ".dist-info/METADATA") && keyOfDependency.MatchString(string(content)) {
+			return p.keepWithoutURLs(pkg, wheel)
+		}
+	}
+	return err
 }
 
 // pathForSolver returns the file of a package from which uv learns its dependencies.

@@ -45,6 +45,13 @@ func testBuildsInCopy(a *author) {
 	if strings.Contains(a.fileOf(p, "pure"), "secret") {
 		a.Error("want no password in the stub")
 	}
+
+	a.write(a.dir+"/whole.txt", "./pure")
+	p = a.step(".", "whole.txt")
+	a.wantLocked(p, "far==1 pure==1", "")
+	if strings.Contains(a.fileOf(p, "pure"), "secret") {
+		a.Error("want no password in the whole wheel")
+	}
 }
 
 func testChangesBesidesList(a *author) {
