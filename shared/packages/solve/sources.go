@@ -42,15 +42,24 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 			p.noteMissing(r.Source)
 			continue
 		}
-		if err == nil && slices.ContainsFunc(lock.All(), state.isOf) {
+		isOfState := func(l packages.Package) bool { return state.isOf(l) || l.Source != "" && exists(p.sameNote(l, state)) }
+		if err == nil && slices.ContainsFunc(lock.All(), isOfState) {
 			continue
 		}
 		pkg, err := p.wheelOf(ctx, &lock.Environments[0], r) // a changed file need not be in the wheel
 		if err != nil || !slices.ContainsFunc(lock.All(), func(l packages.Package) bool { return l.SHA256 == pkg.SHA256 }) {
 			return false, err
 		}
+		if pkg.Source != alwaysBuilt {
+			_ = os.WriteFile(p.sameNote(pkg, state), nil, 0o600) // or the package is built again
+		}
 	}
 	return true, nil
+}
+
+// sameNote is an empty file that exists if a state of the sources has given the same package as the locked state.
+func (p *Project) sameNote(pkg packages.Package, state sourceState) string {
+	return filepath.Join(p.Cache, "packages", "same-"+packages.Fingerprint([]string{pkg.SHA256, state.of(pkg)}))
 }
 
 // byProduct matches the paths in a project that are not its source.

@@ -52,6 +52,12 @@ func testBuildsInCopy(a *author) {
 	if strings.Contains(a.fileOf(p, "pure"), "secret") {
 		a.Error("want no password in the whole wheel")
 	}
+
+	a.write(a.dir+"/pure/out.txt", "a result")
+	a.lockStep(a.step(".", "whole.txt"))
+	if _, notes := a.lockStep(a.step(".", "whole.txt")); notes != "" {
+		a.Errorf("want no second build for the same files:\n%s", notes)
+	}
 }
 
 func testChangesBesidesList(a *author) {
