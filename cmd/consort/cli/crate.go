@@ -99,6 +99,7 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	e.Notef = c.notifyLine
 	e.Warnf = c.insist
 	e.DryRun = c.dryRun
+	e.Shell = c.statusShell()
 	e.Data = e.Data || e.AllFiles
 	e.SweepOfTable = c.savedTables().read
 	e.Scanner = c.newScanner()
@@ -124,7 +125,7 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 			return err
 		}
 	}
-	c.file = cmp.Or(c.file, c.usualName(targets)+".crate.zip")
+	c.file = cmp.Or(c.file, c.usualName(targets)+project.CrateEnding)
 
 	e.Record = c.openHistory(e.Dir, e.Dir, e.Project)
 	e.Hashes = hashindex.Open(c.stateDir(), e.Project)

@@ -95,7 +95,7 @@ func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) err
 
 	project := status.New(record.WithoutUndone(ctx, disk, top), top, here)
 	facts, unasked := a.askAbout(ctx, project)
-	report := project.Report(ctx, disk, facts, status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows})
+	report := project.Report(ctx, disk, facts, a.statusShell())
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -117,6 +117,10 @@ func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) err
 		return &statusError{status: exitFailure}
 	}
 	return unasked
+}
+
+func (a *App) statusShell() status.Shell {
+	return status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows}
 }
 
 // projectWithRuns returns the top of the project. Without git, that is the nearest directory in which a script was run.

@@ -53,3 +53,17 @@ func TestEditThatMakeIgnores(t *testing.T) {
 	u.ok(in+"consort run make -B prog; consort run sh -c 'sh prog >answer'; "+crateOf+"answer; consort status --check", "!Warning")
 	u.ok(in+"consort run make clean", "/ (2 files)\n", "!/a.o")
 }
+
+func TestCrateAfterPartlyFailedBuild(t *testing.T) {
+	testenv.Need(t, "make")
+	u := atDev(t)
+	in := enter("partly")
+	u.want(2, in+`printf 'build: a b\na: a.c\n\tcat -n a.c >a\nb: b.c\n\tfalse\n' >Makefile; seq 3 >a.c; seq 4 >b.c; consort run make build`)
+	u.ok(in+`sed -i 's/false/cat -n b.c >b/' Makefile; consort run make -s build; consort run tac <a >answer
+		consort status --check`, "!failed", "!Warning")
+
+	const advice = "consort run make -B -s build && consort run tac <a >answer"
+	u.ok(in+crateOf+"answer --yes", "from a failed run: a.", advice+"\n", "!out of date")
+	u.ok(in+advice+"; consort status --check; "+crateOf+"answer; "+runCrate, "Reproduced: answer is the same",
+		"!failed run", "!step is missing")
+}

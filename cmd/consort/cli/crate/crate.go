@@ -25,6 +25,7 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/status"
 	"consort/cmd/consort/cli/leaks"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/definition"
@@ -47,6 +48,7 @@ type Export struct {
 
 	Client       *userapi.Client
 	Record       *history.Record
+	Shell status.Shell // for the commands in warnings
 	Hashes       *hashindex.Index
 	Files        *reproduce.Files
 	Scanner      *leaks.Scanner

@@ -11,15 +11,19 @@ import (
 	"consort/shared/definition"
 )
 
-// reportOutdated names the targets that were made from an earlier version of a file of the project.
+// reportOutdated names the targets that were made from an earlier version of a file of the project, or by a build that
+// was interrupted by a failure.
 func (e *Export) reportOutdated(ctx context.Context, targets []Target) {
 	disk := history.NewDisk(e.Hashes)
-	p := status.New(e.Record.WithoutUndone(ctx, disk, e.Project), e.Project, e.Dir)
+	record := e.Record.WithoutUndone(ctx, disk, e.Project)
+	p := status.New(record, e.Project, e.Dir)
 
 	names := set{}
 	unbuilt := set{}
+	var results []status.Result
 	for _, t := range targets {
 		id := cmp.Or(t.Job, strings.TrimPrefix(t.ID, definition.SweepScheme))
+		results = append(results, status.Result{Path: t.Local, ID: id})
 		if p.HasOldSource(ctx, disk, t.Local, id) {
 			names[t.Name] = true
 		}
@@ -33,6 +37,12 @@ func (e *Export) reportOutdated(ctx context.Context, targets []Target) {
 
 	for _, warning := range unbuilt.sorted() {
 		e.Warnf("Warning: %s", warning)
+	}
+	files, command := status.New(record, e.Project, e.Dir).FailedBuilds(results, e.Shell)
+	if files != "" {
+		e.Warnf("Warning: readers cannot repeat the build, because make has kept these files from a failed run: %s. "+
+			"Move away any old results that your programs would continue from or keep, and export again after: %s",
+			files, command)
 	}
 	if len(names) > 0 {
 		e.Warnf(`Warning: out of date, because an input has changed: %s. For the details, run "consort status".`,

@@ -91,6 +91,14 @@ func (sh Shell) cdTarget(dir string) string {
 	return sh.quote(dir)
 }
 
+// chain joins commands, so that each runs after the previous one.
+func (sh Shell) chain(commands []string) string {
+	if sh.IsWindows { // Windows PowerShell has no &&
+		return strings.Join(commands, "; ")
+	}
+	return strings.Join(commands, " && ")
+}
+
 // commandWriter writes the commands of a Project.
 type commandWriter struct {
 	*Project
@@ -114,9 +122,14 @@ func (p *Project) commands(shell Shell) []string {
 	}
 
 	lines := []string{}
+	var advised []*task
 	for _, t := range failuresLast(p.tasks) {
-		lines = append(lines, w.linesOf(t)...)
+		if own := w.linesOf(t); own != nil {
+			lines = append(lines, own...)
+			advised = append(advised, t)
+		}
 	}
+	p.warnOfOverwrites(advised)
 	return lines
 }
 
@@ -141,10 +154,6 @@ func (w commandWriter) linesOf(t *task) []string {
 		return []string{"consort " + w.join(s, slices.Concat(s.Words, []string{"-d", w.shown(s.Dir)}))}
 	}
 
-	if edited := slices.DeleteFunc(slices.Clone(t.edited), isEmpty); len(edited) > 0 {
-		w.notef("The commands overwrite your edits of these files, so copy them first: %s", w.some(edited))
-	}
-
 	variable := w.variables[t]
 	words := optionWords(t.options())
 	switch {
@@ -159,7 +168,13 @@ func (w commandWriter) linesOf(t *task) []string {
 		words = append(words, "--")
 	}
 
-	command := "consort run " + w.join(s, append(words, s.Words...)) + shellword.Redirections(s.Stdin, s.Stdout, w.quote)
+	if t.buildsAll {
+		words = append(words, buildingAll(s)...)
+	} else {
+		words = append(words, s.Words...)
+	}
+
+	command := "consort run " + w.join(s, words) + shellword.Redirections(s.Stdin, s.Stdout, w.quote)
 	line := w.line(w.shown(s.Dir), variable, command)
 	if variable == "" {
 		return []string{line}

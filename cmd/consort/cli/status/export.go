@@ -39,6 +39,36 @@ func (p *Project) UnbuiltEdits(ctx context.Context, disk *history.Disk, path, id
 	return p.unbuiltWarnings(ctx, inOrder([]*task{maker}))
 }
 
+// Result is a path without links, or else the id of a job or sweep.
+type Result struct{ Path, ID string }
+
+// FailedBuilds returns the files that make has kept from failed runs in the steps that lead to some results. The command
+// builds them again, and repeats the later steps. Call it in place of all other methods.
+func (p *Project) FailedBuilds(results []Result, shell Shell) (files, command string) {
+	var makers []*task
+	for _, r := range results {
+		if t := p.taskOf(r.Path, r.ID); t != nil {
+			makers = append(makers, t)
+		}
+	}
+
+	var kept []string
+	for _, t := range inOrder(makers) {
+		for _, path := range t.files {
+			if s := p.makerOf(path); s != nil && s.IsMake() && s.HasFailed {
+				kept = append(kept, path)
+				t.buildsAll = true
+			}
+		}
+		t.mustRun = t.buildsAll || slices.ContainsFunc(t.needs, func(n need) bool { return n.mustRun })
+		t.mustForce = t.mustRun
+	}
+	if kept == nil {
+		return "", ""
+	}
+	return p.some(kept), shell.chain(p.commands(shell))
+}
+
 // taskOf returns the task that has made a result, or nil.
 func (p *Project) taskOf(path, id string) *task {
 	for _, t := range p.tasks {

@@ -58,7 +58,9 @@ func (t *task) last() *history.Step { return t.steps[len(t.steps)-1] }
 // collectTasks groups all steps, and returns the tasks by rank.
 func (p *Project) collectTasks() (tasks []*task) {
 	var latest *history.Step
-	for _, s := range p.record.Steps() {
+	steps := p.record.Steps()
+	keys := commandKeys(steps)
+	for _, s := range steps {
 		if s.Kind == history.Run && history.IsWithin(s.Dir, p.top) {
 			latest = s
 		}
@@ -68,7 +70,7 @@ func (p *Project) collectTasks() (tasks []*task) {
 		if s.IsForgotten {
 			continue
 		}
-		key := s.Key()
+		key := keys[s]
 		if p.byKey[key] == nil {
 			p.byKey[key] = new(task)
 			tasks = append(tasks, p.byKey[key])

@@ -21,13 +21,14 @@ type verdict struct {
 	mustRun   bool
 	isInLine  bool          // it must run although its files are correct, as far as they exist
 	mustForce bool          // a sweep would find no change by itself
+	buildsAll bool // make needs -B
 	obstacle  string        // why no command helps
-	edited    []string      // outputs
+	edited    []string      // outputs that are not the user's own inputs, see edits.go
 	awaited   *history.Step // the run whose files will replace those here
 
 	hasSharedChange bool // in a file that all rows of a sweep get
 
-	lacking string // says which deleted output is wanted, see lack
+	lacking string // says which deleted or edited output is wanted, see lack
 
 	assumption string // under which it is up to date, see blind.go
 }
@@ -64,8 +65,8 @@ func (v *verdict) repeat(reason string) {
 	}
 }
 
-// lack asks for a run that restores a deleted output. That says nothing against the results of later tasks, so the state
-// changes only after these have inherited it.
+// lack asks for a run that restores a deleted or edited output. That says nothing against the results of later tasks, so
+// the state changes only after these have inherited it.
 func (v *verdict) lack(reason string) {
 	v.lacking = cmp.Or(v.lacking, reason)
 	v.repeat("")
@@ -204,18 +205,16 @@ func (p *Project) judgeOutput(ctx context.Context, t *task, path string) {
 	change := p.disk.Compare(ctx, path, made.Content)
 	latest, isOfLatest := t.done.Outputs[path]
 
-	isAccepted := change == history.Edited && made.Accepted.SHA256 != "" && p.disk.Compare(ctx, path, made.Accepted) == history.Same
-	if isAccepted && t.done.Sweep == "" {
-		t.edited = append(t.edited, path)
+	if change == history.Edited {
+		isOwn := p.judgeEdit(ctx, t, made)
+		if !isOwn {
+			return
+		}
 	}
 
 	switch {
 	case change == history.Missing && !p.isIntermediate[path]:
 		t.lack(p.shown(path) + " is missing")
-	case change == history.Edited && !isAccepted:
-		t.outdate(Outdated, p.shown(path)+" was edited")
-		t.edited = append(t.edited, path)
-		t.mustForce = true
 	case p.facts.isRetracted(path, made.Job, made.Result, made.Content):
 		t.outdate(Outdated, p.shown(path)+" is retracted")
 		t.mustForce = true

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -13,7 +14,32 @@ import (
 
 // make decides by itself which of its files are out of date. So a successful run stands for the earlier runs of the same
 // command whose files it has left alone: it takes over these files, and the inputs of these runs. It vouches for such a
-// file only while the file exists.
+// file only while the file exists. A failed run counts as a run of the command that has finished its build.
+
+// commandKeys returns the Key of the command to which each step belongs. The oldest step comes first.
+func commandKeys(steps []*history.Step) map[*history.Step]string {
+	keys := map[*history.Step]string{}
+	finishers := map[string]string{} // by BuildKey
+	for _, s := range slices.Backward(steps) {
+		keys[s] = s.Key()
+		if !s.IsMake() || !s.IsDelivered || s.IsForgotten {
+			continue
+		}
+		if s.HasFailed {
+			keys[s] = cmp.Or(finishers[s.BuildKey()], keys[s])
+		} else {
+			finishers[s.BuildKey()] = keys[s]
+		}
+	}
+	return keys
+}
+
+func buildingAll(s *history.Step) []string {
+	if slices.Contains(s.Words, "-B") {
+		return s.Words
+	}
+	return slices.Insert(slices.Clone(s.Words), 1, "-B")
+}
 
 // isKeptByMake reports whether the last run of a command has received the output of an earlier run, and has left it alone.
 func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
@@ -121,7 +147,7 @@ func (p *Project) unbuiltWarnings(ctx context.Context, tasks []*task) (warnings 
 		if unbuilt == nil {
 			continue
 		}
-		forced := shellword.Join(slices.Insert(slices.Clone(t.done.Words), 1, "-B"))
+		forced := shellword.Join(buildingAll(t.done))
 		warnings = append(warnings, fmt.Sprintf("%s has built nothing from your edit of %s, although an earlier run read the "+
 			`old content. Run the command again as "%s", and check the prerequisites in the Makefile. If the edit is `+
 			`harmless, run "consort status --accept %s".`, title(t.done), p.some(unbuilt), forced, p.shown(unbuilt[0])))

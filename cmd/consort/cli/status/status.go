@@ -3,6 +3,7 @@
 //   - graph.go: the commands in the client's record, and what each needs
 //   - server.go: what only the server knows; judge.go: the states
 //   - changes.go: accepted edits and deleted intermediate files; make.go: the files that make has left alone
+//   - edits.go: outputs that the user has edited
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
 //   - blind.go: the files that a job may have read, and that no other rule compares
@@ -85,6 +86,7 @@ type Project struct {
 	stale          map[string]string // the files that a new run would use again, with the reasons
 	staleSources   map[string]bool   // whose edits these files lack
 	isPrinted      map[string]bool   // see history.Step.PrintedTo
+	isEdited map[string]bool // outputs
 	isExplained    map[string]bool   // the obstacles that a row or a warning names
 	warnings       []string
 }
@@ -98,7 +100,7 @@ func New(record *history.Record, top, here string) *Project {
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
-		isExplained: map[string]bool{},
+		isExplained: map[string]bool{}, isEdited: map[string]bool{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {

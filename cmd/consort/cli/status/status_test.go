@@ -43,7 +43,7 @@ func (w *world) write(path string) {
 }
 
 // do plays events: "edit FILE", "rm FILE", "accept FILE", or a script with what it does: <read ?maybe >write -remove !fail
-// !blind !detach !partial, and =argument for a file that counts as read at any site.
+// !blind !detach !partial, and =argument for a file that counts as read at any site. Commas separate the words of a command.
 func (w *world) do(events string) {
 	for event := range strings.SplitSeq(events, ";") {
 		switch words := strings.Fields(event); words[0] {
@@ -70,7 +70,7 @@ func (w *world) run(name string, actions []string) {
 	w.clock++
 	in := &history.Inputs{Files: map[string]history.Input{}, Present: map[string]history.List{}, IsWhole: true}
 	s := &history.Step{
-		Name: fmt.Sprint(w.clock), ID: "j1", Kind: history.Run, Dir: w.dir, Words: []string{name}, IsDelivered: true,
+		Name: fmt.Sprint(w.clock), ID: "j1", Kind: history.Run, Dir: w.dir, Words: strings.Split(name, ","), IsDelivered: true,
 		First: time.Now(), Started: time.Now(), Inputs: in, Outputs: map[string]history.Output{},
 	}
 	if main, _, hasArgument := strings.Cut(name, ":"); hasArgument {

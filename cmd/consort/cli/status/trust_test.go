@@ -14,6 +14,8 @@ func TestHarmlessChanges(t *testing.T) {
 		snapshots = "sim <p >x.10 >x.20 >x.30 >x.40 >x.50 >x.60 >z; plot <x.20 >fig; "
 		cache     = "f <raw >cache >out; f <cache >out; "
 		model     = "make <m.c >m.o >m.mod >exe; exe:1 <exe <par >out; "
+		samples = "gen <s >big >par; "
+		own = samples + "edit par; sim <big <par >out; "
 		clean     = "gmake <m.o <m.mod <exe -m.o -m.mod -exe; "
 	)
 	for _, c := range []struct{ events, text, commands string }{
@@ -49,6 +51,13 @@ func TestHarmlessChanges(t *testing.T) {
 		{"make <m.c >m.o >lib.a; rm m.o", "[lib.a] up to date", ""},
 		{"make <m.c >m.o >lib.a; rm lib.a", "lib.a is missing", "make"},
 		{"make <par >star.mod >fig; rm star.mod", "star.mod is missing", "make"},
+
+		{samples + "sim <big >out; edit par", "par was edited\n[out] up to date", "gen sim"},
+		{own + "edit notes", "[big par] up to date: \n[out] up to date", ""},
+		{own + "edit par", "[big par] up to date: \n[out] out of date: par has changed", "sim"},
+		{own + "edit s", "commands overwrite your edits of these files, so copy them first: par", "gen sim"},
+		{"old <k >par >x; " + own + "accept par; edit k", "commands overwrite your edits", "old gen sim"},
+		{samples + "edit par; sim ?par >out", "par was edited", "gen sim"},
 
 		{chain + "edit model; accept model", "[fig] up to date", ""},
 		{chain + "edit model; accept model; edit model", "model has changed", "fit plot"},
@@ -171,4 +180,31 @@ func TestOwnVersionChangesNoResult(t *testing.T) {
 	w.want("[out] up to date", "")
 	save("0.1.10", "2.1")
 	w.want("pyproject.toml has changed", "consort run sim")
+}
+
+func TestCommandWithUnknownOutputsMayOverwriteEdit(t *testing.T) {
+	for first, isWarned := range map[string]bool{"make,gen": true, "other": false} {
+		w := newWorld(t)
+		w.do(first + " <k !detach; edit k; make,-s,gen >par; edit par; accept par")
+		if _, lines := w.report(); strings.Contains(lines, "may overwrite your edits") != isWarned {
+			t.Errorf("after %s:\n%s\nwant a warning about par: %t", first, lines, isWarned)
+		}
+	}
+}
+
+func TestMakeFinishesFailedBuild(t *testing.T) {
+	for second, isFinished := range map[string]bool{
+		"make,all": true, "make,-s,all": true, "make,-kj4,all": true, "make,-j,4,all": true,
+		"make,-n,all": false, "make,other": false, "make,all,N=2": false,
+	} {
+		w := newWorld(t)
+		w.do("make,all <Makefile <a.c >a !fail; edit Makefile; " + second + " <Makefile <b.c >b; sim <a >out")
+		if r, lines := w.report(); r.UpToDate != isFinished {
+			t.Errorf("after %s:\n%s\nwant everything up to date: %t", second, lines, isFinished)
+		}
+		w.do("edit a.c")
+		if _, lines := w.report(); !strings.Contains(lines, "[out] out of date: needs a") {
+			t.Errorf("after %s and an edit:\n%s\nwant out to be out of date", second, lines)
+		}
+	}
 }
