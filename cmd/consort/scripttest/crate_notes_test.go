@@ -36,3 +36,13 @@ func TestCrateKeepsDetailsForTheDryRun(t *testing.T) {
 	u.ok(in+crateOf+"fig --dry-run", "identical files", "  py.typed\n")
 	u.ok(in+crateOf+"fig --without backup --yes", "a copy of an excluded file")
 }
+
+func TestCrateAdvisesOnlyRealTargets(t *testing.T) {
+	testenv.Need(t, "make")
+	u := atDev(t)
+	in := enter("samples")
+	u.ok(in + `printf 'all: gen paper\ngen:\n\tcp a.sample a.in; cp b.sample b.in\npaper:\n\techo text >paper\n' >Makefile
+		seq 3 >a.sample; seq 4 >b.sample; consort run make gen`)
+	u.ok(in+crateOf+"a.in", "!also built")
+	u.ok(in+"consort run make all; "+crateOf+"a.in", "has also built paper, so", "!make -B")
+}

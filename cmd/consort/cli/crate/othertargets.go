@@ -66,21 +66,30 @@ func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted
 		return nil
 	}
 
-	needed, err := e.prerequisitesOf(ctx, p, wanted)
+	rules, err := e.makefilesOf(ctx, p)
 	if err != nil {
 		return err
 	}
+	needed := rules.needs(wanted)
+	canBeNamed := !slices.ContainsFunc(wanted.sorted(), func(name string) bool { return !rules.mayBeTarget(name) })
 	names := set{}
 	for name, en := range others {
-		if !needed[name] && !e.isCompiled(en) && !project.IsCode(name, false) { // generated code is no target of its own
+		isAvoidable := !needed[name] && (canBeNamed || rules.mayBeTarget(name))
+		if isAvoidable && !e.isCompiled(en) && !project.IsCode(name, false) { // generated code is no target of its own
 			names[en.shown()] = true
 		}
 	}
-	if len(names) > 0 {
-		e.Warnf(`Warning: "%s" has also built %s, so the crate contains the sources of these files too. To keep them `+
-			`out, repeat this step with fewer targets, and then any later steps: consort run make -B %s`,
-			p.script.Line, project.Some(names.sorted()), strings.Join(wanted.sorted(), " "))
+	if len(names) == 0 {
+		return nil
 	}
+
+	advice := "."
+	if canBeNamed {
+		advice = ": consort run make -B " + strings.Join(wanted.sorted(), " ")
+	}
+	e.Warnf(`Warning: "%s" has also built %s, so the crate contains the sources of these files too. To keep them `+
+		`out, repeat this step with fewer targets, and then any later steps%s`,
+		p.script.Line, project.Some(names.sorted()), advice)
 	return nil
 }
 

@@ -25,10 +25,11 @@ func (e *Export) markPrerequisites(ctx context.Context) error {
 	}
 
 	for _, p := range e.projects {
-		needed, err := e.prerequisitesOf(ctx, p, p.written)
+		rules, err := e.makefilesOf(ctx, p)
 		if err != nil {
 			return err
 		}
+		needed := rules.needs(p.written)
 		for _, f := range p.files {
 			name := f.inJob()
 			isMissing := f.whyNot == unread && !f.isReplaced && !isPublished[f.Name+f.SHA256]
@@ -41,7 +42,30 @@ func (e *Export) markPrerequisites(ctx context.Context) error {
 // inJob returns the path of a file from the working directory of its script.
 func (f *entry) inJob() string { return script.ResultPath(f.project.script.Directory, f.stored) }
 
-func (e *Export) prerequisitesOf(ctx context.Context, p *sentProject, targets set) (set, error) {
+// makefiles has the makefiles of a job, by the directory in which make has run.
+type makefiles map[string]*makefile
+
+func (all makefiles) needs(targets set) set {
+	needed := set{}
+	for dir, m := range all {
+		maps.Copy(needed, m.needs(dir, targets.sorted()))
+	}
+	return needed
+}
+
+// mayBeTarget reports whether a rule is for a file, or has targets that only a function of make can tell.
+func (all makefiles) mayBeTarget(file string) bool {
+	for dir, m := range all {
+		for _, rule := range m.rules {
+			if _, makes := rule.stemFor(dir, file); makes || len(rule.targets) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (e *Export) makefilesOf(ctx context.Context, p *sentProject) (makefiles, error) {
 	included := ""
 	texts := map[string]string{".": ""} // by the directory in which make has run
 	for _, stored := range slices.Sorted(maps.Keys(p.files)) {
@@ -64,13 +88,12 @@ func (e *Export) prerequisitesOf(ctx context.Context, p *sentProject, targets se
 		}
 	}
 
-	needed := set{}
+	all := makefiles{}
 	for dir, text := range texts {
-		m := parseMakefile(included + text)
-		m.built = p.written
-		maps.Copy(needed, m.needs(dir, targets.sorted()))
+		all[dir] = parseMakefile(included + text)
+		all[dir].built = p.written
 	}
-	return needed, nil
+	return all, nil
 }
 
 // textOf returns the content of a file that the server has.
