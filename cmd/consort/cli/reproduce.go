@@ -170,7 +170,7 @@ func (r *reproduction) start(ctx context.Context, name string) (err error) {
 
 	whole, _ := filepath.Abs(name) // it was opened
 	crate := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(whole), ".zip"), ".crate")
-	r.dir = cmp.Or(r.dir, crate+"-reproduced")
+	r.dir = cmp.Or(r.dir, crate+project.ReproducedEnding)
 	hash := filelist.Hash(fmt.Append(nil, report.SHA256, r.trustKey(), run.Settings.Sites, run.Resources["resource_cores"]))
 	if run.Name == "" {
 		if run.Name, err = run.DefaultName(ctx, crate, hash[:10]); err != nil {

@@ -227,3 +227,16 @@ func TestMessagesAboutLists(t *testing.T) {
 		t.Errorf("got %q, want the list as failed, and not as unused", notes)
 	}
 }
+
+func TestUnusedSetupIsNoNews(t *testing.T) {
+	s, notes := readWithLists(t, Command{}, "requirements.txt=numpy", "setup.py=import setuptools")
+	s.dependencies.used = s.dependencies.plans[0]
+	list, err := s.readList(t.Context(), s.dependencies.used)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.reportLists(list)
+	if got := notes.String(); !strings.Contains(got, "Dependencies: ../requirements.txt") || strings.Contains(got, "Not used") {
+		t.Errorf("got %q, want requirements.txt as the list, and no unused file", got)
+	}
+}

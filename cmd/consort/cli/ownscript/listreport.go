@@ -77,8 +77,10 @@ func (s *Script) reportLists(list *lists.List) {
 		s.Say(news.Aside("Dependencies: the active environment, " + lists.ActivePrefix() + "."))
 	case used != nil:
 		s.Say(news.Aside("Dependencies: " + project.Some(used) + "."))
-		if slices.Contains(unused, path.Join(path.Dir(used[0]), "setup.py")) && path.Ext(used[0]) == ".txt" {
-			advice = `To install the project itself, with its compiled code, add the line "-e ." to ` + used[0] + "."
+		setup := slices.Index(unused, path.Join(path.Dir(used[0]), "setup.py"))
+		if setup >= 0 && path.Ext(used[0]) == ".txt" { // most such projects run from their sources
+			unused = slices.Delete(unused, setup, setup+1)
+			s.Say(news.Detail(`To install the project itself, with its compiled code, add the line "-e ." to ` + used[0] + "."))
 		}
 	case s.whyNoList() != "":
 		advice = "The reason is that " + s.whyNoList() + ". To install dependencies as well, add --packages FILE."

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
@@ -127,13 +128,18 @@ var toolSettings = []string{
 	".readthedocs.yaml", ".readthedocs.yml", ".travis.yml", ".codecov.yml", ".zenodo.json", ".dockerignore", ".nojekyll",
 }
 
+// isOfCrate reports whether "consort crate" or "consort reproduce" has chosen the name of a path, or of its directory.
+func isOfCrate(p string) bool {
+	return strings.HasSuffix(p, project.CrateEnding) || strings.Contains(p+"/", project.ReproducedEnding+"/")
+}
+
 // Notes returns the messages about the list. isUsedHere selects the hidden files that do their work on this machine.
 func (l *List) Notes(isUsedHere func(p string) bool) news.Notes {
 	notes := maps.Clone(l.remarks)
 	for p, why := range l.leftOut {
 		switch {
 		case why.Message() == "", l.sent[p].Reason.IsNamed(), project.IsHidden(p) && isUsedHere(p):
-		case path.Base(p) == project.OptionsFile:
+		case path.Base(p) == project.OptionsFile, topics[why].IsOfUpload && isOfCrate(p):
 		case why == Hidden && slices.Contains(toolSettings, path.Base(p)):
 		case why == TooMany || why == TooLarge:
 			notes.Add(topics[why], group(p))

@@ -98,6 +98,10 @@ func TestSelect(t *testing.T) {
 			name: "ignored by git", files: "git init -q; " + ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw",
 			why: reasons{"a": InWorkingDir, "raw": Parent, "raw/1": Ignored, "x.dat": Ignored},
 		},
+		{
+			name: "crates", sent: "a, f-reproduced/",
+			files: "mkdir f-reproduced; touch a f.crate.zip f-reproduced/f.aei; printf '*.zip\n*.aei' >.gitignore",
+		},
 		{name: "ignored without a repository", files: ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
 		{
 			name: "ignored but matched", files: ignored, names: []Name{{"x.dat", Matched}}, sent: "a, plots/, raw/, x.dat",
