@@ -45,7 +45,8 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 			out, closeOut := forLog(to)
 			if stream == "stdout" && file != nil {
 				out = file
-				f.onGap = func() { file.HasGap = true }
+				f.mayFillGap = nil // the result fills it, and a job that prints without end would never show anything
+				f.onGap = func() { r.noteGap(origin, !hasEnded.Load()) }
 				f.onRestart = file.Rewind
 			}
 			if stream == "stderr" && isTerminal(to) && origin.InPlace == "" {

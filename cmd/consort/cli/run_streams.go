@@ -32,9 +32,23 @@ func (r *scriptRun) openStdout() *streams.Output {
 
 // forgetContinuedOutput is for "for …; do consort run …; done >all.txt", whose first command has recorded the file.
 func (r *scriptRun) forgetContinuedOutput() {
-	if err := r.record.ForgetStdout(streams.Continued(r.Out)); err != nil {
+	path := streams.Continued(r.Out)
+	wasOutput, err := r.record.ForgetStdout(path)
+	if err != nil {
 		r.notify("Warning: %v", err)
+	} else if wasOutput {
+		r.notifyLine(sharedOutput, project.Dir{Here: realPath(".")}.Shown(path))
 	}
+}
+
+const sharedOutput = "%s is not recorded as an output, because more than one process has written to it."
+
+// noteGap is called when the live log has skipped a part of standard output.
+func (r *scriptRun) noteGap(origin *receive.Origin, isRunning bool) {
+	if isRunning && !origin.Stream.HasGap {
+		r.notifyLine("The job prints more than the live log can hold, so %s has gaps until the job has ended.", origin.Stdout)
+	}
+	origin.Stream.HasGap = true
 }
 
 // warnOfUnusedInput can be called again, because the program before a pipe may be slow to start.
@@ -59,7 +73,7 @@ func (r *scriptRun) forgetOutputWithoutInput(origin *receive.Origin) {
 		return
 	}
 	r.record.Add(origin.Step)
-	if err := r.record.ForgetStdout(origin.Local(origin.Stdout)); err != nil {
+	if _, err := r.record.ForgetStdout(origin.Local(origin.Stdout)); err != nil {
 		r.notify("Warning: %v", err)
 	}
 }
@@ -108,6 +122,9 @@ func isAboutCutStdout(job *userapi.Job, note string) bool {
 }
 
 func (r *scriptRun) warnOfIncompleteOutput(job *userapi.Job, origin *receive.Origin) {
+	if origin.SharesStdout {
+		r.insist(sharedOutput, safeLine(origin.Stdout))
+	}
 	switch {
 	case origin.LacksStdout:
 		r.insist("Warning: %s does not have the job's whole standard output. Complete it with: consort run --attach %s",

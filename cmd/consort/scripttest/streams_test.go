@@ -122,3 +122,25 @@ func TestMessagesBeginALine(t *testing.T) {
 	u.ok(`consort run sh -c 'printf open; touch b' >~/out 2>~/log; cat ~/log ~/out; echo .`, "open.", "!\n\n")
 	u.ok(`consort run -q printf open >~/log 2>&1; cat ~/log; echo .`, "open.")
 }
+
+func TestStdoutIsLiveAfterAGap(t *testing.T) {
+	u, in := withModel(t)
+	u.ok(in + `echo 'head -c 30000000 /dev/zero; echo last; timeout 120 sh -c "until test -e '$HOME'/go; do sleep 0.1; done"' >loud.sh
+		(consort run loud.sh >t.dat; touch ~/ended) >/dev/null 2>~/said &`)
+	u.until(in + "test -s t.dat && grep -q 't.dat has gaps until the job has ended' ~/said")
+	u.ok("touch ~/go")
+	u.until("test -e ~/ended")
+	u.ok(in+"wc -c t.dat; cat ~/said", "30000005 t.dat", "!Warning")
+}
+
+func TestSharedStdoutIsReported(t *testing.T) {
+	u, in := withModel(t)
+	const said = " is not recorded as an output, because more than one process"
+	u.ok(in+"for i in 1 2 3; do consort run echo $i; done >all.txt 2>~/said; grep -c 'all.txt"+said+"' ~/said | grep -x 1")
+
+	u.ok(in + `(consort run sh -c 'echo early; until test -e '$HOME'/go; do sleep 0.1; done' >t.dat; touch ~/ended) >/dev/null 2>~/said &`)
+	u.until(in + "grep -q early t.dat")
+	u.ok(in + "echo other >>t.dat; touch ~/go")
+	u.until("test -e ~/ended")
+	u.ok("cat ~/said", "t.dat"+said)
+}

@@ -171,15 +171,15 @@ func (s *Step) Line() string {
 }
 
 // ForgetStdout takes a file from the step whose standard output it was, because another command writes to it too.
-func (r *Record) ForgetStdout(path string) error {
+func (r *Record) ForgetStdout(path string) (wasOutput bool, _ error) {
 	s := r.last(path).Step
 	if s == nil || s.Stdout == "" || filepath.Join(s.Dir, s.Stdout) != path {
-		return nil
+		return false, nil
 	}
 	r.LoadInputs(s)
 	s.Stdout = ""
 	delete(s.Outputs, path)
-	return r.Save(s)
+	return true, r.Save(s)
 }
 
 // IsWithin reports whether a path is a directory or is below it.

@@ -56,6 +56,7 @@ func (o *Origin) takeStdout(ctx context.Context, d *delivery.Delivery, printed *
 		o.LacksStdout = true
 	default: // another process has written to the file, so to repeat the command would not restore it
 		o.Step.Stdout = ""
+		o.SharesStdout = true
 	}
 	return nil
 }
