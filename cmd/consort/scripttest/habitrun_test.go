@@ -122,7 +122,8 @@ func (u *user) repeat(ctx context.Context, lines string) {
 // readFacts returns one fact for each line that the command "record" has written, and one for each other file.
 func readFacts(owner *user, project string) (facts []string) {
 	// On NFS, root cannot read these files, and the listing of a directory is stale until this client changes it.
-	archive, err := owner.command(owner.Context(), "cd ~"+project+"; find . -type d -exec touch {} +; tar -c *").Output()
+	archive, err := owner.command(owner.Context(), "cd ~"+project+"; find . -type d -exec touch {} +; "+
+		"tar -c --exclude .consort-replaced *").Output()
 	if err != nil {
 		owner.Fatal(err)
 	}
