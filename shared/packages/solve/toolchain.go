@@ -1,7 +1,6 @@
 package solve
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"fmt"
@@ -204,8 +203,11 @@ func (p *Project) buildRequirements(ctx context.Context, e *packages.Environment
 	args := slices.Concat([]string{"run", "--no-project", "--isolated", "--python", p.tools.python}, p.tools.options,
 		[]string{"--with-requirements", fileURL(stated), script, source, answer, system.Backend}, system.Path)
 	if _, err := p.run(ctx, noCompilers, p.tools.uv, args...); err != nil {
-		if ctx.Err() != nil || isOfNetwork(err) {
-			return nil, cmp.Or(ctx.Err(), shortenUnreachable(err))
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if isOfNetwork(err) {
+			return nil, shortenUnreachable(err)
 		}
 		return system.Requires, nil // its script needs a compiler or a library, which the site may have
 	}

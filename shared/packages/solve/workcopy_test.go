@@ -125,7 +125,7 @@ func TestCondaChannelWithLogin(t *testing.T) {
 func TestCopyIsEditedOnlyIfOriginalIs(t *testing.T) {
 	testenv.Need(t, "git")
 	a := &author{T: t, dir: t.TempDir()}
-	for _, name := range []string{"lib/a.py", "lib/private.py", "docs/index.md"} {
+	for _, name := range []string{"lib/a.py", "lib/private.py", "notes/index.md"} {
 		a.write(a.dir+"/"+name, "1")
 	}
 	a.commit(a.dir)
