@@ -138,7 +138,7 @@ var clientLayers = [][]string{
 		"cmd/consort/cli/runoptions"},
 	{"cmd/consort/cli/project", "cmd/consort/cli/hashindex", "cmd/consort/cli/ownscript/lists", "cmd/consort/cli/leaks",
 		"cmd/consort/cli/samedata", "cmd/consort/cli/remote", "cmd/consort/cli/screen", "cmd/consort/cli/streams",
-		"cmd/consort/cli/move/installation"},
+		"cmd/consort/cli/move/installation", "cmd/consort/cli/makefile"},
 }
 
 // apiLayers are the packages of coordinator/api from top to bottom. "routes" stands for all other packages there,

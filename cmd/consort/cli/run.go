@@ -241,6 +241,8 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 	}
 	r.openNews()
 	defer r.news.Save()
+	release := r.holdNotes()
+	defer release()
 	if err := r.applyProjectOptions(); err != nil {
 		return err
 	}

@@ -77,6 +77,8 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 		step.UsesSite = r.account.Name
 	}
 	r.record.Relate(step, slices.Concat(r.asked.Words, r.flags.each))
+	r.record.NoteLacking(step, slices.Concat(r.asked.Without, r.asked.ProjectWithout))
+	r.warnOfLacking(step.Inputs)
 }
 
 func (r *scriptRun) warnIfUnrecorded(id string, err error) {

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"context"
+	"maps"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
@@ -38,6 +40,32 @@ func scriptAmong(words []string) string {
 		return ""
 	}
 	return words[max(0, i)]
+}
+
+// holdNotes lets the end of a short job come before the notes about files that are not uploaded. So a failure does not
+// name a path twice. The caller must call the returned function.
+func (r *scriptRun) holdNotes() (release func()) {
+	const shortJob = 30 * time.Second
+	if r.asked.Sweep != "" || r.detach || r.python != nil {
+		return func() {}
+	}
+	r.news.Hold()
+	timer := time.AfterFunc(shortJob, r.news.Release)
+	return func() {
+		timer.Stop()
+		r.news.Release()
+	}
+}
+
+func (r *scriptRun) warnOfLacking(in *history.Inputs) {
+	paths := in.Additions()
+	if len(paths) == 0 {
+		return
+	}
+	r.news.Drop(paths)
+	r.insist(`Warning: the job does not get these files, which an earlier run has read: %s. If they are no longer `+
+		`needed, run "consort status --ignore %s" afterwards. Otherwise add %s%s`,
+		project.Some(slices.Sorted(maps.Keys(in.Lacking))), shellword.Quote(paths[0]), withOptions(paths), orInFile(paths))
 }
 
 // warnOfUnbuiltEdits says that make has succeeded, but has ignored an edit.
@@ -88,6 +116,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 		r.insist("The job did not get %s, which an earlier job wrote and which was deleted since. That job ran: %s",
 			deleted[0], made.Step.Line())
 	case lacking != nil:
+		r.news.Drop(lacking)
 		r.insist("The job did not get %s. Add %s%s", project.Some(lacking), withOptions(lacking), orInFile(lacking))
 	case isGitLeftOut && joblog.LacksGit(log):
 		r.insist("The job did not get the git repository. Add %s, which uploads its whole history.", withOptions([]string{git}))
@@ -100,6 +129,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 			others = append(others, git)
 		}
 		if others != nil {
+			r.news.Drop(others)
 			r.insist("If the job has lacked one of these paths, add it with --with: %s", project.Some(others))
 		}
 	}

@@ -16,8 +16,8 @@ func TestCrateOfCompiledCode(t *testing.T) {
 		echo '// empty' >unused.h; echo Sad""r >ms.tex; mkdir spare
 		consort run make; consort run sh -c './model >answer'`)
 
-	u.ok(in+crateOf+"answer --dry-run", "empty directories")
-	u.ok(in+crateOf+"answer", "make needs them to exist: unused.h\n", "(add with --with): ms.tex\n", "!empty directories")
+	u.ok(in+crateOf+"answer --dry-run", "!empty directories")
+	u.ok(in+crateOf+"answer", "make needs them to exist: unused.h\n", "(add with --with): ms.tex\n")
 	wantNotInCrate(u, "Sadr")
 	u.ok(in+runCrate, "job of make: built again", "Reproduced: answer is the same; model was built again",
 		"!different", "!had more files", "!left out", "!would run 1", "!core hours")
@@ -43,7 +43,7 @@ func TestEditThatMakeIgnores(t *testing.T) {
 	testenv.Need(t, "make")
 	u := atDev(t)
 	in := enter("header")
-	const warning = `built nothing from your edit of h, although an earlier run read the old content. Run the command again as "make -B prog"`
+	const warning = `built before your edit of h. Run the command again as "make -B prog"`
 	u.ok(in+`echo 'echo 1' >h; touch .editorconfig; printf 'prog:\n\tcp h prog; cp h a.o\nclean:\n\trm prog a.o\n' >Makefile
 		consort run make prog; consort run sh -c 'sh prog >answer'`, "!Warning", "!editorconfig")
 	u.ok(in+"echo 'echo 2' >h; consort run make prog", warning)
@@ -66,4 +66,26 @@ func TestCrateAfterPartlyFailedBuild(t *testing.T) {
 	u.ok(in+crateOf+"answer --yes", "from a failed run: a.", advice+"\n", "!out of date")
 	u.ok(in+advice+"; consort status --check; "+crateOf+"answer; "+runCrate, "Reproduced: answer is the same",
 		"!failed run", "!step is missing")
+}
+
+func TestObjectsThatLackAnEdit(t *testing.T) {
+	testenv.Need(t, "make")
+	testenv.Need(t, "cc")
+	u := atDev(t)
+	in := enter("objects")
+	const build = "; consort run make; consort status --check"
+	u.ok(in+`printf 'R = 1\nm: a.o b.o\n\tcc $^ -o m\n%%.o: %%.c\n\tcc -DR=$(R) -c $<\n' >Makefile
+		echo '#include "deep.h"' >all.h; echo '#define N 1' >deep.h; echo '#define A 1' >a.h
+		printf '#include "all.h"\n#include "a.h"\nint main(void) { return 0; }\n' >a.c
+		printf '#include "all.h"\nint b = N + R;\n' >b.c`+build, "!Warning")
+	u.ok(in+`printf '# tests\ntest: m\n\t./m\n' >>Makefile; echo // >>a.c; echo // >>a.h`+build, "!Warning")
+
+	u.ok(in+"sed -i 's/R = 1/R = 2/' Makefile; consort run make", "before your edit of Makefile.", `"make -B"`)
+	u.ok(in+"echo // >>a.c"+build, "before your edit of Makefile.")
+	u.ok(in+crateOf+"m --yes", "before your edit of Makefile.")
+	u.ok(in+"consort run make -B; consort status --check", "!Warning")
+
+	u.ok(in+"echo // >>deep.h; echo // >>a.c"+build, "before your edit of deep.h.", "!needs")
+	u.ok(in+"consort status --accept deep.h", "!Warning")
+	u.ok(in+"echo 'a.o b.o: deep.h' >>Makefile; echo // >>deep.h"+build, "!Warning")
 }

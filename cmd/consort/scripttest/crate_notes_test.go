@@ -46,3 +46,13 @@ func TestCrateAdvisesOnlyRealTargets(t *testing.T) {
 	u.ok(in+crateOf+"a.in", "!also built")
 	u.ok(in+"consort run make all; "+crateOf+"a.in", "has also built paper, so", "!make -B")
 }
+
+func TestNotesOnPrintedAndOutsideResults(t *testing.T) {
+	u := atDev(t)
+	in := enter("twice")
+	const run = "consort run sh -c 'echo x >>state; cat -n state' >out.txt; "
+	u.ok(in+run+run+crateOf+"out.txt --yes", "2 steps", "!saved standard output")
+
+	u.ok(in + "mkdir code paper; echo 'seq 3 >../paper/fig' >code/fig.sh; " + commitAll + "cd code; consort run fig.sh")
+	u.ok(in+crateOf+"paper/fig --yes; "+runCrate, "saved as: outside/1/paper/fig", "!already in use")
+}

@@ -68,7 +68,7 @@ func statusWithMake(u *user) {
 		printf 'fig.txt: plot.sh fit.txt\n\tsh plot.sh\nfit.txt: fit.sh d.txt\n\tsh fit.sh\n' >Makefile; consort run -q make`)
 	u.update(`echo 'rev fit.txt >fig.txt' >plot.sh`, "plot.sh has changed", "!Warning", "!left over")
 	u.update(`echo 2 >d.txt`, "d.txt has changed", "!Warning")
-	u.update(`echo '# old' >>fit.sh; touch -t 200001010000 fit.sh`, "fit.sh has changed", "built nothing from your edit of fit.sh")
+	u.update(`echo '# old' >>fit.sh; touch -t 200001010000 fit.sh`, "fit.sh has changed", "built before your edit of fit.sh")
 	u.ok("cat fig.txt", "2x")
 	u.ok("consort status --accept fit.sh", "!Warning")
 
@@ -92,7 +92,7 @@ func statusOfUnbuiltEdit(u *user) {
 	testenv.Need(u.T, "make")
 	u.ok(`printf '#!/bin/sh\necho 1\n' >main.c; printf 'prog:\n\tcp main.c prog; chmod +x prog\n' >Makefile
 		consort run -q make prog; consort run -q ./prog >old.txt
-		echo 'echo 2' >>main.c; consort run -q make prog; consort status --check`, "built nothing")
+		echo 'echo 2' >>main.c; consort run -q make prog; consort status --check`, "built before your edit")
 	u.want(1, "rm prog; consort status --check", "main.c has changed", "out of date: needs prog")
 	u.update("true", "!Warning")
 	u.ok("paste -s -d, old.txt", "1,2")

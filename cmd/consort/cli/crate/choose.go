@@ -16,6 +16,7 @@ const (
 	noData    = "inputs and results (add with --data)"
 	expired   = "files that have expired, and are neither in the project nor in git (add with --input)"
 	withKeys  = "tables that contain URLs with keys"
+	printed   = "saved standard output that no later step has read (add with --with)"
 	elsewhere = "the crate has it for another step"
 
 	// These files are private, so the crate only counts them.

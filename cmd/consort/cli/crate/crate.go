@@ -6,7 +6,7 @@
 //	survey.go, steps.go, targets.go  what the server's records say about the study as a whole
 //	entries.go                       makes the list
 //	choose.go, patterns.go           decide about each entry
-//	prerequisites.go, makefile.go    find the unread files that make needs
+//	prerequisites.go                 finds the unread files that make needs
 //	locate.go, expired.go            look for entries on this machine
 //	project.go, records.go           hide what they can of the files that are left out
 //	report.go, review.go             tell the author, before and after writing
@@ -25,9 +25,9 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/status"
 	"consort/cmd/consort/cli/leaks"
 	"consort/cmd/consort/cli/reproduce"
+	"consort/cmd/consort/cli/status"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/rocrate"
@@ -48,7 +48,7 @@ type Export struct {
 
 	Client       *userapi.Client
 	Record       *history.Record
-	Shell status.Shell // for the commands in warnings
+	Shell        status.Shell // for the commands in warnings
 	Hashes       *hashindex.Index
 	Files        *reproduce.Files
 	Scanner      *leaks.Scanner

@@ -187,7 +187,7 @@ func (e *Export) describeResult(en *entry, j *userapi.JobRecord, isLarge bool) {
 	case e.OnlyRead && isUnseen && !en.isSubject && !e.isPassedOn[en.SHA256]:
 		en.unlessAdded = hidden
 	case isPrinted && !en.isSubject && !e.isPassedOn[en.SHA256]: // it is often a log
-		en.unlessAdded = "saved standard output that no later step has read (add with --with)"
+		en.unlessAdded = printed
 	case isLarge:
 		en.unlessAdded = "large intermediate files, of which only the SHA-256 is recorded (add with --all-files)"
 	}

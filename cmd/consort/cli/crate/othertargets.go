@@ -70,11 +70,11 @@ func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted
 	if err != nil {
 		return err
 	}
-	needed := rules.needs(wanted)
-	canBeNamed := !slices.ContainsFunc(wanted.sorted(), func(name string) bool { return !rules.mayBeTarget(name) })
+	needed := rules.Needs(wanted.sorted(), p.written)
+	canBeNamed := !slices.ContainsFunc(wanted.sorted(), func(name string) bool { return !rules.MayBeTarget(name) })
 	names := set{}
 	for name, en := range others {
-		isAvoidable := !needed[name] && (canBeNamed || rules.mayBeTarget(name))
+		isAvoidable := !needed[name] && (canBeNamed || rules.MayBeTarget(name))
 		if isAvoidable && !e.isCompiled(en) && !project.IsCode(name, false) { // generated code is no target of its own
 			names[en.shown()] = true
 		}

@@ -2,7 +2,6 @@ package crate
 
 import (
 	"fmt"
-	"path"
 	"slices"
 
 	"consort/cmd/consort/cli/project"
@@ -38,7 +37,14 @@ type ProjectReport struct {
 func (e *Export) announce() error {
 	const perFile, perJob, perCrate = 350, 700, 6000 // compressed bytes of the records
 
+	isInCrate := set{} // by name; an earlier run can have printed to the same file
 	for _, en := range e.entries {
+		isInCrate[en.Name] = isInCrate[en.Name] || en.goesIn()
+	}
+	for _, en := range e.entries {
+		if en.whyNot == printed && isInCrate[en.Name] {
+			continue
+		}
 		if en.goesIn() {
 			e.chosen = append(e.chosen, en)
 			e.Size += en.Size + perFile
@@ -80,9 +86,6 @@ func (e *Export) announce() error {
 	e.reportUnread()
 	e.reportExcluded()
 	e.reportIncluded()
-	if e.DryRun {
-		e.reportDirectories()
-	}
 	e.reportSoftware()
 	if e.OnlyRead && len(e.study.Licences()) == 0 {
 		e.Notef("The crate has no licence, so readers may not reuse its files. Choose one with --license, such as CC-BY-4.0.")
@@ -219,26 +222,6 @@ func (e *Export) reportIncluded() {
 			`publish it, or use "consort crate". No job is known to have read these files`,
 			e.namesWhere(func(f *entry) bool { return isExtra(f) && !f.isAdded && f.Size > 0 }))
 	}
-}
-
-// reportDirectories names the empty directories that the crate hides, because a script may use one for temporary files.
-func (e *Export) reportDirectories() {
-	names := set{}
-	for _, p := range e.projects {
-		parents := set{}
-		for stored := range p.files {
-			parents.addParents(path.Clean(stored))
-		}
-		for stored, f := range p.files {
-			dir := path.Clean(stored)
-			isEmpty := f.SHA256 == "" && !parents[dir] && !script.IsFrame(p.script.Directory, stored)
-			isHidden := f.whyNot == unread && p.script.Seal != nil && !p.directories[dir]
-			if isEmpty && isHidden {
-				names[f.Name] = true
-			}
-		}
-	}
-	sayNames(e.Notef, "Left out: empty directories, for the steps that wrote nothing into them (add with --with)", names.sorted())
 }
 
 // findSavedTables adds a gap for each table of a sweep that a job has got as a file. The server writes such tables on

@@ -60,6 +60,9 @@ func (r *Record) Accept(ctx context.Context, disk *Disk, s *Step, isMeant func(p
 			if f.Job == "" {
 				f.Accepted.Code = readCode(path).Code
 			}
+			if f.Makefile != "" {
+				f.Makefile = readMakefile(path, f.Accepted.Content)
+			}
 			files[path] = f
 			hasChanged = true
 		}

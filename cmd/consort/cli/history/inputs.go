@@ -29,6 +29,9 @@ type Inputs struct {
 
 	Unsent  []string `json:"unsent,omitempty"`  // new data that was not uploaded
 	Ignored []string `json:"ignored,omitempty"` // by "consort status --ignore"
+	// Lacking has the files that the previous run has read, and that this run has not received, each with the value of
+	// --with that adds it. The paths have slashes, and are relative to Step.Dir.
+	Lacking map[string]string `json:"lacking,omitempty"`
 
 	// Checked has what a run of make has received of the inputs and outputs of the command's earlier runs.
 	Checked map[string]Input `json:"checked,omitzero"`
@@ -45,8 +48,9 @@ type Input struct {
 	IsOfRow      bool `json:"isOfRow,omitempty"`
 	IsOfOtherRow bool `json:"isOfOtherRow,omitempty"` // the sweep has this row from an earlier command
 
-	Code     string   `json:"code,omitempty"`    // the SHA-256 of the part that matters, see readCode
-	Accepted Accepted `json:"accepted,omitzero"` // by "consort status --accept"
+	Code     string   `json:"code,omitempty"`     // the SHA-256 of the part that matters, see readCode
+	Accepted Accepted `json:"accepted,omitzero"`  // by "consort status --accept"
+	Makefile string   `json:"makefile,omitempty"` // the text, or the accepted text, if a run of make has received a makefile
 
 	// If a job has produced the file:
 	Job    string `json:"job,omitempty"`

@@ -25,9 +25,6 @@ const (
 	averagePiece = 512
 )
 
-// HasSeveral reports whether a list has more than one name.
-func (l List) HasSeveral() bool { return len(l.Names) > 1 || l.Pieces != nil }
-
 // Expand returns the names of a list. The caller must not change them. The names of a lost piece are missing, which
 // makes files look new or unknown.
 func (r *Record) Expand(l List) []string {

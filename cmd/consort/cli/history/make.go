@@ -1,10 +1,13 @@
 package history
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/makefile"
+	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 )
 
@@ -14,6 +17,24 @@ func (s *Step) IsMake() bool {
 		return false
 	}
 	return slices.Contains([]string{"make", "gmake"}, strings.TrimSuffix(filepath.Base(s.Words[0]), ".exe"))
+}
+
+func isAlwaysMake(word string) bool { return word == "-B" || word == "--always-make" }
+
+// BuildsAll reports whether the step runs make -B.
+func (s *Step) BuildsAll() bool { return s.IsMake() && slices.ContainsFunc(s.Words, isAlwaysMake) }
+
+// readMakefile returns the text of a makefile that has some content, or "".
+func readMakefile(path string, content Content) string {
+	const mostBytes = 256 << 10
+	if !makefile.IsName(filepath.ToSlash(path)) || content.Size > mostBytes {
+		return ""
+	}
+	data, err := os.ReadFile(path)
+	if err != nil || filelist.Hash(data) != content.SHA256 {
+		return ""
+	}
+	return strings.ToValidUTF8(string(data), "?") // JSON would change other bytes
 }
 
 // neutralOption matches the options of make that have no influence on what a successful run builds.
@@ -35,10 +56,15 @@ func (s *Step) BuildKey() string {
 	return plain.Key()
 }
 
-// NoteChecked sets Inputs.Checked of a new step. make only looks at the times of most files, so no site reports them.
+// NoteChecked sets Input.Makefile and Inputs.Checked of a new step. make only looks at the times of most files, so no
+// site reports them.
 func (r *Record) NoteChecked(s *Step) {
 	if !s.IsMake() {
 		return
+	}
+	for path, f := range s.Inputs.Files {
+		f.Makefile = readMakefile(path, f.Content)
+		s.Inputs.Files[path] = f
 	}
 	s.Inputs.Checked = map[string]Input{}
 

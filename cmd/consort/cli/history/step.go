@@ -141,9 +141,12 @@ func (s *Step) Finish() {
 }
 
 // Key is the same for the steps that repeat one command, also with other resources or with newer jobs as references.
+// "make -B" repeats "make".
 func (s *Step) Key() string {
 	words := slices.Clone(s.Words)
 	switch {
+	case s.IsMake():
+		words = slices.DeleteFunc(words, isAlwaysMake)
 	case s.Kind != Run:
 		return s.Name
 	case s.Sweep != "":

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"consort/cmd/consort/cli/project"
@@ -50,6 +51,10 @@ type Notes map[Topic][]string
 // Add adds an item.
 func (n Notes) Add(topic Topic, item string) { n[topic] = append(n[topic], item) }
 
+func (n Notes) topics() []Topic {
+	return slices.SortedFunc(maps.Keys(n), func(a, b Topic) int { return cmp.Compare(a.Text, b.Text) })
+}
+
 // Reporter prints the messages of one command, and none of them twice. Without Remember, all facts are new.
 type Reporter struct {
 	IsQuiet  bool
@@ -61,6 +66,9 @@ type Reporter struct {
 	memory  memory
 	printed map[string]bool // lines
 	omitted []string        // the lines for AfterFailure
+
+	isHolding bool
+	held      Notes // see Hold
 }
 
 // New returns a Reporter that passes its lines to a function.
@@ -92,7 +100,7 @@ func (r *Reporter) Warnf(format string, args ...any) { r.Say(Urgent(fmt.Sprintf(
 
 // SayAll calls Say for each topic.
 func (r *Reporter) SayAll(notes Notes) {
-	for _, topic := range slices.SortedFunc(maps.Keys(notes), func(a, b Topic) int { return cmp.Compare(a.Text, b.Text) }) {
+	for _, topic := range notes.topics() {
 		r.Say(topic, slices.Compact(slices.Sorted(slices.Values(notes[topic])))...)
 	}
 }
@@ -110,12 +118,48 @@ func (r *Reporter) Say(topic Topic, items ...string) {
 	}
 
 	fresh, isNew := r.sift(topic, items, isHeard)
-	if isNew && isHeard {
+	switch {
+	case !isNew || !isHeard:
+	case r.isHolding && topic.IsOfUpload && fresh != nil:
+		r.held[topic] = append(r.held[topic], fresh...)
+	default:
 		r.printOnce(topic.line(fresh))
 	}
 	if !topic.IsAside {
 		r.omitted = append(r.omitted, topic.line(items))
 	}
+}
+
+// Hold delays the topics with IsOfUpload until Release.
+func (r *Reporter) Hold() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.isHolding = true
+	r.held = Notes{}
+}
+
+// Drop takes paths out of the delayed topics, because another message names them.
+func (r *Reporter) Drop(paths []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for topic, items := range r.held {
+		r.held[topic] = slices.DeleteFunc(items, func(item string) bool {
+			return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(item+"/", p+"/") })
+		})
+	}
+}
+
+// Release prints the delayed topics.
+func (r *Reporter) Release() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, topic := range r.held.topics() {
+		if items := r.held[topic]; len(items) > 0 {
+			r.printOnce(topic.line(items))
+		}
+	}
+	r.isHolding = false
+	r.held = nil
 }
 
 // NoteMention says that the script names a path. If a topic IsOfUpload, that path is new once for each such script.

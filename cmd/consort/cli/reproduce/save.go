@@ -45,7 +45,11 @@ func (r *Run) Save(ctx context.Context, dir string) (int, error) {
 		if !filepath.IsLocal(name) {
 			return 0, fmt.Errorf("%q is not a valid file name", f.place)
 		}
-		if name != path.Clean(f.place) {
+		switch place := path.Clean(f.place); name {
+		case place:
+		case withOutsideDir(place):
+			renamed.Add("Results that a job wrote above its working directory are saved as", name)
+		default:
 			renamed.Add(why, name)
 		}
 		d.Files = append(d.Files, &delivery.File{Path: name, SHA256: f.SHA256, Size: f.Size, Source: f.StudyFile})
@@ -116,6 +120,9 @@ func visibleName(p string) string {
 	if delivery.IsMetadata(name) {
 		return visibleName(dir) + name
 	}
-	p = strings.Replace(p, script.AboveDir+"/", script.OutsideDir+"/", 1)
-	return strings.ReplaceAll("/"+p, "/.", "/~.")[1:]
+	return strings.ReplaceAll("/"+withOutsideDir(p), "/.", "/~.")[1:]
+}
+
+func withOutsideDir(p string) string {
+	return strings.Replace(p, script.AboveDir+"/", script.OutsideDir+"/", 1)
 }

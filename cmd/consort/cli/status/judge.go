@@ -21,7 +21,7 @@ type verdict struct {
 	mustRun   bool
 	isInLine  bool          // it must run although its files are correct, as far as they exist
 	mustForce bool          // a sweep would find no change by itself
-	buildsAll bool // make needs -B
+	buildsAll bool          // make needs -B
 	obstacle  string        // why no command helps
 	edited    []string      // outputs that are not the user's own inputs, see edits.go
 	awaited   *history.Step // the run whose files will replace those here
@@ -109,6 +109,9 @@ func (p *Project) judge(ctx context.Context, t *task) {
 		t.obstacle = p.shown(last.Main) + " is missing"
 	case slices.Contains(last.Options, history.Option{Name: "rows", Value: "-"}):
 		t.obstacle = "its rows came from standard input"
+	case p.isCorrected(t):
+		t.obstacle = "a later command has replaced the output of " + title(last)
+		p.isExplained[t.obstacle] = true // by failureHints
 	}
 }
 
@@ -138,6 +141,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	p.judgeLineage(ctx, t)
 	p.judgeOtherMaker(t)
 	p.judgeNewRows(t)
+	p.judgeLacking(t)
 	p.judgeRows(t)
 	p.judgeReferences(t)
 	p.judgeUnproven(ctx, t)

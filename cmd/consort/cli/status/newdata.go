@@ -149,12 +149,9 @@ func (t *task) lists(read []input) bool {
 	return len(read) > 0 && !slices.ContainsFunc(read, func(in input) bool { return !in.IsOfRow && !t.named[in.path] })
 }
 
-// hasPicked reports whether the user has named one file of several. The others are no new data.
+// hasPicked reports whether the user has named the one file that was read. Similar files are no new data.
 func (t *task) hasPicked(read []input) bool {
-	if len(read) != 1 || !t.lists(read) || covers(t.patterns(), read[0].path) {
-		return false
-	}
-	return t.done.Inputs.Present[history.Family(read[0].path)].HasSeveral()
+	return len(read) == 1 && t.lists(read) && !covers(t.patterns(), read[0].path)
 }
 
 // patterns returns the wildcards that no shell has expanded.
@@ -229,6 +226,15 @@ func (p *Project) judgeNewRows(t *task) {
 	}
 }
 
+func (p *Project) judgeLacking(t *task) {
+	for _, name := range slices.Sorted(maps.Keys(t.done.Inputs.Lacking)) {
+		if path := t.done.Local(name); exists(path) {
+			t.outdate(MaybeOutdated, "the job did not get "+p.shown(path)+", which an earlier run has read")
+			return
+		}
+	}
+}
+
 // hints has one hint for each directory with new files. A task that runs again anyway needs none.
 func (p *Project) hints(shell Shell) []string {
 	const mostNamed = 3
@@ -271,10 +277,16 @@ func (p *Project) hints(shell Shell) []string {
 }
 
 // options returns the recorded options. A --with for a deleted input would be refused, and a --without for a needed
-// input would fail again.
+// input would fail again. Lacking files are added.
 func (t *task) options() []history.Option {
 	s := t.last()
-	return slices.DeleteFunc(slices.Clone(s.Options), func(o history.Option) bool {
+	options := slices.Clone(s.Options)
+	if s == t.done && s.Inputs != nil {
+		for _, path := range s.Inputs.Additions() {
+			options = append(options, history.Option{Name: "with", Value: path})
+		}
+	}
+	return slices.DeleteFunc(options, func(o history.Option) bool {
 		isExcluded := func(path string) bool { return excludes(s, []string{o.Value}, path) }
 		if o.Name == "without" {
 			return slices.ContainsFunc(t.needed, isExcluded)
@@ -307,13 +319,23 @@ func (t *task) isDeleted(path string) bool {
 	return !isWritten && !exists(path) && !strings.ContainsAny(path, "*?[{")
 }
 
-// Ignore dismisses the new data and the missing files of rows at or below a path without links. It returns the steps to save.
+// Ignore dismisses the new data, the lacking files and the missing files of rows at or below a path without links. It
+// returns the steps to save.
 func (p *Project) Ignore(path string) (steps []*history.Step) {
 	for _, t := range p.tasks {
 		files := slices.Concat(t.guessed, t.newRows)
 		for _, in := range t.inputs {
 			if in.isLostRow() {
 				files = append(files, in.path)
+			}
+		}
+
+		if t.done != nil && t.done.Inputs != nil {
+			for name := range t.done.Inputs.Lacking {
+				if file := t.done.Local(name); history.IsWithin(p.withoutLinks(file), path) {
+					delete(t.done.Inputs.Lacking, name)
+					files = append(files, file)
+				}
 			}
 		}
 

@@ -3,6 +3,7 @@
 //   - graph.go: the commands in the client's record, and what each needs
 //   - server.go: what only the server knows; judge.go: the states
 //   - changes.go: accepted edits and deleted intermediate files; make.go: the files that make has left alone
+//   - unbuilt.go: edits that these files lack
 //   - edits.go: outputs that the user has edited
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
@@ -80,13 +81,14 @@ type Project struct {
 	resolved map[string]string              // see withoutLinks
 	listed   map[string]map[string][]string // history.Families by directory
 	appeared map[string][]string            // see newOwnFiles
+	includes map[string][]string            // see includesIn
 	changed  map[*history.Step]string       // see changedSource
 
 	isIntermediate map[string]bool   // by path without links; also what "make clean" has removed
 	stale          map[string]string // the files that a new run would use again, with the reasons
 	staleSources   map[string]bool   // whose edits these files lack
 	isPrinted      map[string]bool   // see history.Step.PrintedTo
-	isEdited map[string]bool // outputs
+	isEdited       map[string]bool   // outputs
 	isExplained    map[string]bool   // the obstacles that a row or a warning names
 	warnings       []string
 }
@@ -100,7 +102,7 @@ func New(record *history.Record, top, here string) *Project {
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
-		isExplained: map[string]bool{}, isEdited: map[string]bool{},
+		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {

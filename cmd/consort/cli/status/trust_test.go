@@ -14,8 +14,8 @@ func TestHarmlessChanges(t *testing.T) {
 		snapshots = "sim <p >x.10 >x.20 >x.30 >x.40 >x.50 >x.60 >z; plot <x.20 >fig; "
 		cache     = "f <raw >cache >out; f <cache >out; "
 		model     = "make <m.c >m.o >m.mod >exe; exe:1 <exe <par >out; "
-		samples = "gen <s >big >par; "
-		own = samples + "edit par; sim <big <par >out; "
+		samples   = "gen <s >big >par; "
+		own       = samples + "edit par; sim <big <par >out; "
 		clean     = "gmake <m.o <m.mod <exe -m.o -m.mod -exe; "
 	)
 	for _, c := range []struct{ events, text, commands string }{
@@ -44,7 +44,7 @@ func TestHarmlessChanges(t *testing.T) {
 		{model + "edit m.c; make; rm exe", "m.c has changed", "make exe:1"},
 		{model + "edit m.c; make; rm exe; gmake <m.c >other", "m.c has changed", "make exe:1"},
 		{model + "edit m.c; make; rm exe; accept m.c", "[out] up to date", ""},
-		{model + "edit m.c; make; rm m.o", "built nothing from your edit of m.c", ""},
+		{model + "edit m.c; make; rm m.o", "built before your edit of m.c", ""},
 		{"make <Makefile >exe; sim <exe >out; edit Makefile; make <Makefile; rm exe", "Makefile has changed", "make sim"},
 		{"make <m <k >a >b; sim <b >out; edit m; make <m >a; rm b", "[out] up to date", ""},
 		{model + "rm exe; edit par", "exe:1 needs the deleted exe", "make exe:1"},
@@ -159,7 +159,7 @@ func TestEditThatMakeHasNotRead(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.do(build + events)
-		if _, lines := w.report(); strings.Contains(lines, "built nothing from your edit of m,") != isWarned {
+		if _, lines := w.report(); strings.Contains(lines, "built before your edit of m.") != isWarned {
 			t.Errorf("%s\n%s\nwant a warning about m: %t", events, lines, isWarned)
 		}
 	}
@@ -207,4 +207,18 @@ func TestMakeFinishesFailedBuild(t *testing.T) {
 			t.Errorf("after %s and an edit:\n%s\nwant out to be out of date", second, lines)
 		}
 	}
+}
+
+func TestCorrectedCommandIsNotOffered(t *testing.T) {
+	w := newWorld(t)
+	w.do("sim:typo >out >trace !fail")
+	w.want("[out trace] failed", "consort run sim:typo")
+	w.do("sim:right >out")
+	w.want("--forget", "")
+}
+
+func TestMakeRepeatsForcedBuild(t *testing.T) {
+	w := newWorld(t)
+	w.do("make,-B <a <b >ao >bo >exe; edit a; make <a <bo >ao >exe")
+	w.want("[ao bo exe] up to date", "")
 }

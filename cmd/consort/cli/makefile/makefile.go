@@ -1,0 +1,206 @@
+// Package makefile reads what makefiles say about their targets, without running make. Both branches of a condition
+// count, and functions give nothing.
+package makefile
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/shared/lazyregexp"
+)
+
+// Set has the makefiles of a job, by the directory in which make has run. All paths have slashes.
+type Set map[string]*makefile
+
+type makefile struct {
+	variables map[string]string
+	rules     []makeRule
+
+	settings []setting
+	recipes  []*recipe
+}
+
+type makeRule struct{ targets, prerequisites []string }
+
+// IsName reports whether a path is that of a makefile, or of a part that a makefile includes.
+func IsName(file string) bool {
+	name := strings.ToLower(path.Base(file))
+	isPart := path.Ext(name) == ".mk" || strings.HasPrefix(name, "makefile.") || name == "make.inc"
+	return isPart || isMain(file)
+}
+
+func isMain(file string) bool {
+	name := strings.ToLower(path.Base(file))
+	return name == "makefile" || name == "gnumakefile"
+}
+
+// Parse takes the texts of the makefiles that a job has read, by path. dir is the job's working directory.
+func Parse(dir string, texts map[string]string) Set {
+	included := ""
+	mains := map[string]string{dir: ""}
+	for _, file := range slices.Sorted(maps.Keys(texts)) {
+		if isMain(file) {
+			mains[path.Dir(file)] = texts[file]
+		} else {
+			included += texts[file] + "\n"
+		}
+	}
+
+	all := Set{}
+	for dir, text := range mains {
+		all[dir] = parseMakefile(included + text)
+	}
+	return all
+}
+
+// Needs returns the direct and indirect prerequisites of some files. Those with a "%" count only if they are known,
+// because their rule may not be the one that make has chosen.
+func (all Set) Needs(targets []string, known map[string]bool) map[string]bool {
+	needed := map[string]bool{}
+	for dir, m := range all {
+		maps.Copy(needed, m.needs(dir, slices.Clone(targets), known))
+	}
+	return needed
+}
+
+// MayBeTarget reports whether a rule is for a file, or has targets that only a function of make can tell.
+func (all Set) MayBeTarget(file string) bool {
+	for dir, m := range all {
+		for _, rule := range m.rules {
+			if _, makes := rule.stemFor(dir, file); makes || len(rule.targets) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+var (
+	makeAssignment = lazyregexp.New(`^\s*(?:export\s+|override\s+)?([\w.-]+)\s*(:*=|\?=|\+=)(.*)`)
+	makeReference  = lazyregexp.New(`\$[({][^(){}]*[)}]`)
+)
+
+func parseMakefile(text string) *makefile {
+	m := &makefile{variables: map[string]string{}}
+	var current *recipe
+	for whole := range strings.Lines(strings.NewReplacer("\\\r\n", " ", "\\\n", " ").Replace(text)) {
+		line, _, _ := strings.Cut(whole, "#")
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		if strings.HasPrefix(line, "\t") && current != nil {
+			current.add(whole)
+			continue
+		}
+		if match := makeAssignment.FindStringSubmatch(line); match != nil {
+			m.assign(match[1], match[2], match[3])
+			m.addSetting(match[1], line)
+			current = nil
+			continue
+		}
+
+		head, command, _ := strings.Cut(line, ";")
+		targets, prerequisites, isRule := strings.Cut(m.expand(head), ":")
+		if !isRule {
+			m.addSetting("", line)
+			continue
+		}
+
+		current = &recipe{makeRule: makeRule{targets: strings.Fields(targets)}}
+		m.recipes = append(m.recipes, current)
+		if strings.Contains(prerequisites, "=") { // a variable for these targets
+			current.add(line)
+			continue
+		}
+		current.prerequisites = strings.Fields(strings.NewReplacer(":", " ", "|", " ").Replace(prerequisites))
+		current.add(command)
+		m.rules = append(m.rules, current.makeRule)
+	}
+	return m
+}
+
+func (m *makefile) assign(name, operator, value string) {
+	old, isSet := m.variables[name]
+	switch {
+	case operator == "?=" && isSet:
+		return
+	case operator == "+=":
+		value = old + " " + value
+	case operator[0] == ':':
+		value = m.expand(value)
+	}
+	m.variables[name] = strings.TrimSpace(value)
+}
+
+func (m *makefile) expand(text string) string {
+	const mostRounds, mostBytes = 10, 1 << 20 // a variable can refer to itself
+	for round := 0; round < mostRounds && len(text) < mostBytes; round++ {
+		for _, reference := range makeReference.FindAllString(text, -1) {
+			text = strings.Replace(text, reference, m.valueOf(reference[2:len(reference)-1]), 1)
+		}
+	}
+	return text
+}
+
+// valueOf takes NAME, or NAME:.c=.o.
+func (m *makefile) valueOf(reference string) string {
+	name, change, _ := strings.Cut(reference, ":")
+	from, to, isChanged := strings.Cut(change, "=")
+	if !isChanged {
+		return m.variables[name]
+	}
+	if !strings.Contains(from, "%") {
+		from = "%" + from
+		to = "%" + to
+	}
+
+	words := strings.Fields(m.variables[name])
+	for i, word := range words {
+		if stem, matches := stemOf(from, word); matches {
+			words[i] = strings.Replace(to, "%", stem, 1)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func stemOf(pattern, name string) (stem string, matches bool) {
+	prefix, suffix, isPattern := strings.Cut(pattern, "%")
+	if !isPattern {
+		return "", path.Clean(pattern) == name
+	}
+	stem, hasPrefix := strings.CutPrefix(name, prefix)
+	stem, hasSuffix := strings.CutSuffix(stem, suffix)
+	return stem, hasPrefix && hasSuffix
+}
+
+func (m *makefile) needs(dir string, files []string, known map[string]bool) map[string]bool {
+	needed := map[string]bool{}
+	for i := 0; i < len(files); i++ {
+		for _, rule := range m.rules {
+			stem, makes := rule.stemFor(dir, files[i])
+			if !makes {
+				continue
+			}
+			for _, name := range rule.prerequisites {
+				isPattern := strings.Contains(name, "%")
+				name = path.Join(dir, strings.Replace(name, "%", stem, 1))
+				if !needed[name] && (!isPattern || known[name]) {
+					needed[name] = true
+					files = append(files, name)
+				}
+			}
+		}
+	}
+	return needed
+}
+
+func (r makeRule) stemFor(dir, file string) (stem string, makes bool) {
+	for _, target := range r.targets {
+		if stem, matches := stemOf(path.Join(dir, target), file); matches {
+			return stem, true
+		}
+	}
+	return "", false
+}
