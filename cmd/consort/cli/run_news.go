@@ -50,7 +50,7 @@ func (r *scriptRun) holdNotes() (release func()) {
 		return func() {}
 	}
 	r.news.Hold()
-	timer := time.AfterFunc(shortJob, r.news.Release)
+	timer := time.AfterFunc(shortJob, func() { r.news.Release() })
 	return func() {
 		timer.Stop()
 		r.news.Release()
@@ -62,7 +62,7 @@ func (r *scriptRun) warnOfLacking(in *history.Inputs) {
 	if len(paths) == 0 {
 		return
 	}
-	r.news.Drop(paths)
+	r.news.Release(paths...)
 	r.insist(`Warning: the job does not get these files, which an earlier run has read: %s. If they are no longer `+
 		`needed, run "consort status --ignore %s" afterwards. Otherwise add %s%s`,
 		project.Some(slices.Sorted(maps.Keys(in.Lacking))), shellword.Quote(paths[0]), withOptions(paths), orInFile(paths))
@@ -116,7 +116,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 		r.insist("The job did not get %s, which an earlier job wrote and which was deleted since. That job ran: %s",
 			deleted[0], made.Step.Line())
 	case lacking != nil:
-		r.news.Drop(lacking)
+		r.news.Release(lacking...)
 		r.insist("The job did not get %s. Add %s%s", project.Some(lacking), withOptions(lacking), orInFile(lacking))
 	case isGitLeftOut && joblog.LacksGit(log):
 		r.insist("The job did not get the git repository. Add %s, which uploads its whole history.", withOptions([]string{git}))
@@ -129,7 +129,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 			others = append(others, git)
 		}
 		if others != nil {
-			r.news.Drop(others)
+			r.news.Release(others...)
 			r.insist("If the job has lacked one of these paths, add it with --with: %s", project.Some(others))
 		}
 	}

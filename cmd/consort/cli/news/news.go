@@ -138,23 +138,15 @@ func (r *Reporter) Hold() {
 	r.held = Notes{}
 }
 
-// Drop takes paths out of the delayed topics, because another message names them.
-func (r *Reporter) Drop(paths []string) {
+// Release prints the delayed topics, without the paths that the caller's next message names.
+func (r *Reporter) Release(named ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for topic, items := range r.held {
-		r.held[topic] = slices.DeleteFunc(items, func(item string) bool {
-			return slices.ContainsFunc(paths, func(p string) bool { return strings.HasPrefix(item+"/", p+"/") })
-		})
+	isNamed := func(item string) bool {
+		return slices.ContainsFunc(named, func(p string) bool { return strings.HasPrefix(item+"/", p+"/") })
 	}
-}
-
-// Release prints the delayed topics.
-func (r *Reporter) Release() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	for _, topic := range r.held.topics() {
-		if items := r.held[topic]; len(items) > 0 {
+		if items := slices.DeleteFunc(r.held[topic], isNamed); len(items) > 0 {
 			r.printOnce(topic.line(items))
 		}
 	}
