@@ -136,7 +136,7 @@ func TestStdoutIsLiveAfterAGap(t *testing.T) {
 func TestSharedStdoutIsReported(t *testing.T) {
 	u, in := withModel(t)
 	const said = " is not recorded as an output, because more than one process"
-	u.ok(in+"for i in 1 2 3; do consort run echo $i; done >all.txt 2>~/said; grep -c 'all.txt"+said+"' ~/said | grep -x 1")
+	u.ok(in + "for i in 1 2 3; do consort run echo $i; done >all.txt 2>~/said; grep -c 'all.txt" + said + "' ~/said | grep -x 1")
 
 	u.ok(in + `(consort run sh -c 'echo early; until test -e '$HOME'/go; do sleep 0.1; done' >t.dat; touch ~/ended) >/dev/null 2>~/said &`)
 	u.until(in + "grep -q early t.dat")

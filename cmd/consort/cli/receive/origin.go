@@ -47,10 +47,10 @@ type Origin struct {
 
 	Checkpoints project.Checkpoints `json:"checkpoints,omitempty"`
 
-	Stdout      string          `json:"stdout,omitempty"` // the path of ">table.dat", if that file is an output
-	Stream      *streams.Output `json:"-"`                // nil unless this command has that file as its standard output
-	LacksStdout bool            `json:"-"`                // the file is incomplete, and there is no Stream
-	SharesStdout bool `json:"-"` // another process has written to the Stream
+	Stdout       string          `json:"stdout,omitempty"` // the path of ">table.dat", if that file is an output
+	Stream       *streams.Output `json:"-"`                // nil unless this command has that file as its standard output
+	LacksStdout  bool            `json:"-"`                // the file is incomplete, and there is no Stream
+	SharesStdout bool            `json:"-"`                // another process has written to the Stream
 
 	UnusedList string `json:"unusedList,omitempty"` // says which dependency list the job has not got, and why
 
