@@ -49,6 +49,7 @@ import (
 	"consort/agent/journal"
 	"consort/agent/kept"
 	"consort/agent/partrecord"
+	"consort/agent/shellenv"
 	"consort/agent/staging"
 	"consort/agent/stay"
 	"consort/agent/transfer"
@@ -205,6 +206,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	}
 	rt.Numbers = &inplace.Numbers{Path: state("in-place")}
 	opened = append(opened, rt.Numbers.Close)
+	rt.Shells = shellenv.In(a.cfg.State)
 	rt.Parts = partrecord.Store(state("parts"))
 	rt.Parts.Prune(time.Now())
 
@@ -288,6 +290,7 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.removeUnwantedEnvironments(ctx) })
 	if a.rt.Kept != nil {
 		a.wg.Go(func() { a.rt.Kept.Run(ctx, a.client, a.logger) })
+		a.wg.Go(func() { a.pruneShells(ctx) })
 	}
 	a.wg.Go(func() {
 		a.policy.refusals.watch(ctx, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)

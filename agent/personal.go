@@ -72,7 +72,7 @@ func (a *Agent) answerTo(ctx context.Context, q siteapi.FileQuestion) siteapi.Fi
 	case q.Trial != nil:
 		return a.trySlurm(ctx, q)
 	case q.Directory+q.Script != "":
-		return a.rt.Numbers.Answer(a.cfg.Site, q)
+		return a.answerForPlace(q)
 	}
 	return inplace.Answer(ctx, a.cfg.Site, q)
 }

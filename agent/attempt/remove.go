@@ -15,6 +15,7 @@ import (
 // from a backup, they may not have its end. Then it is reported again, with all files that are still here.
 func (a *Attempt) awaitForget(ctx context.Context) error {
 	failpoint.Here("agent-after-commit-before-cleanup")
+	a.steps.Workspace().End(a.record().Prepared)
 	if a.currentOrder() != orderForget {
 		err := a.awaitRepeat(ctx)
 		if err == nil {

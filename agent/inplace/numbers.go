@@ -31,6 +31,8 @@ type Numbers struct {
 	log    *wal.Log
 	secret string
 	used   map[string]use
+
+	completed map[string]int // rows, by their number
 }
 
 // Start is the claim of one attempt to the number of its row.
@@ -84,6 +86,7 @@ func (n *Numbers) open() (err error) {
 
 	n.secret = ""
 	n.used = map[string]use{}
+	n.completed = map[string]int{}
 	n.log, _, err = wal.Open(n.Path, n.apply)
 	if errors.Is(err, wal.ErrCorrupt) || errors.Is(err, wal.ErrNotALog) {
 		return fmt.Errorf("%w; remove that file, and submit the waiting jobs again", err)
@@ -107,6 +110,9 @@ func (n *Numbers) apply(line []byte) error {
 	}
 	var u use
 	err := json.Unmarshal(line, &u)
+	if u.HasCompleted && !n.used[u.Row].HasCompleted {
+		n.completed[u.Number]++
+	}
 	n.used[u.Row] = u
 	return err
 }
@@ -196,6 +202,15 @@ func (n *Numbers) HasClaim(attempt siteapi.AttemptRef) (found bool) {
 
 // Complete records that the code has succeeded. No later round starts that row.
 func (n *Numbers) Complete(s Start) error { return n.replace(s, use{Start: s, HasCompleted: true}) }
+
+// Completed returns how many rows of a number have completed.
+func (n *Numbers) Completed(number string) (rows int) {
+	_ = n.locked(func() error { // without the store, none is known to have completed
+		rows = n.completed[number]
+		return nil
+	})
+	return rows
+}
 
 // Free gives the number back. The code must not have started, and must not be able to start.
 func (n *Numbers) Free(s Start) error {

@@ -30,7 +30,7 @@ type Environment struct {
 	Umask            string
 	Stack, OpenFiles string // as ulimit prints them
 
-	FunctionVariables []string // Functions as bash exports them, as NAME=value
+	FunctionVariables []string // Functions as bash exports them, and other odd names, as NAME=value
 	Limits            []string // all that Slurm can pass on, such as "-s 8192"
 
 	Warning string // for the owner, if the interactive login has failed
@@ -79,11 +79,16 @@ func init() {
 	}
 }
 
+// umaskAndLimits are the words of bash for the first settingFields fields that parse takes.
+const (
+	umaskAndLimits = `$(umask; ulimit -s; ulimit -n) "$(for o in c d f l m n s t u v; do printf "%s " -$o; ulimit -$o; done)"`
+	settingFields  = 4
+)
+
 // Each shell reads this command in the same way. With the blank, most do not add it to their history.
 const (
 	mark    = "\x00consort\x00"
-	command = ` exec /bin/bash --norc -c 'printf "%s\0" "" consort $(umask; ulimit -s; ulimit -n) ` +
-		`"$(for o in c d f l m n s t u v; do printf "%s " -$o; ulimit -$o; done)"; ` +
+	command = ` exec /bin/bash --norc -c 'printf "%s\0" "" consort ` + umaskAndLimits + `; ` +
 		`/usr/bin/env -0; printf "\0consort\0"; exec pkill -P $CONSORT_LOGIN'`
 )
 
@@ -134,7 +139,7 @@ var (
 func parse(fields []string) *Environment {
 	e := &Environment{Umask: fields[0], Stack: fields[1], OpenFiles: fields[2], Variables: map[string]string{}}
 	e.Limits = strings.Split(fields[3], "\n")
-	for _, field := range fields[4:] {
+	for _, field := range fields[settingFields:] {
 		name, value, _ := strings.Cut(field, "=")
 		if m := function.FindStringSubmatch(name); m != nil {
 			e.Functions = append(e.Functions, m[1]+" "+value)

@@ -116,7 +116,7 @@ var agentLayers = [][]string{
 	{"agent/attempt/inputs", "agent/attempt/observe"},
 	{"agent/attempt/job"},
 	{"agent/attempt/jobdir", "agent/slots", "agent/suspect", "agent/software", "agent/environment"},
-	{"agent/login", "agent/stay", "agent/kept", "agent/systemd", "agent/inplace", "agent/journal"},
+	{"agent/login", "agent/stay", "agent/kept", "agent/systemd", "agent/inplace", "agent/shellenv", "agent/journal"},
 	{"agent/batch/slurm", "agent/batch/pbs", "agent/batch/oar", "agent/batch/gridengine", "agent/batch/htcondor",
 		"agent/batch/local"},
 	{"agent/batch/program"},

@@ -23,7 +23,7 @@ const (
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
 	switch {
-	case d.Script != nil && (d.Script.Stdin != "" || d.Script.Stdout != ""), d.Lock.Archives() != nil:
+	case d.Script != nil && (d.Script.Stdin != "" || d.Script.Stdout != ""), d.Lock.Archives() != nil, d.OwnSite().HasShell():
 		return LevelFifthRelease
 	case d.Script != nil && d.Script.Place != "", d.IsScriptInParts():
 		return LevelFourthRelease

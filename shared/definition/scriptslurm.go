@@ -39,6 +39,10 @@ type InPlace struct {
 	FilesRound int      `toml:"files_round,omitempty" json:"files_round,omitempty"`
 	Private    []string `toml:"private,omitempty" json:"private,omitempty"` // the files that only their owner may read
 
+	// Shell is the id of a private file at the site, in which the client has left the environment of its shell.
+	// The job gets that environment instead of a login's, and fails without the file.
+	Shell string `toml:"shell,omitempty" json:"shell,omitempty"`
+
 	Receipt *Receipt `toml:"receipt,omitempty" json:"receipt,omitempty"` // if the client has read the script at the site
 }
 
@@ -63,6 +67,9 @@ func (d *Definition) IsArray() bool {
 
 // IsLeftToSlurm reports whether Slurm alone judges and limits the jobs. Their resources are only an estimate.
 func (d *Definition) IsLeftToSlurm() bool { return d.OwnSite().Slurm != nil }
+
+// HasShell reports whether the job gets the environment of the shell that has submitted it.
+func (s *ScriptSite) HasShell() bool { return s.InPlace != nil && s.InPlace.Shell != "" }
 
 // IsNextRoundOf reports whether the site starts the failed rows of an earlier version again. Both may be nil.
 func (p *InPlace) IsNextRoundOf(earlier *InPlace) bool {

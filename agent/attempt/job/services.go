@@ -17,6 +17,7 @@ import (
 	"consort/agent/login"
 	"consort/agent/partrecord"
 	"consort/agent/policy"
+	"consort/agent/shellenv"
 	"consort/agent/software"
 	"consort/agent/staging"
 	"consort/agent/stay"
@@ -52,6 +53,7 @@ type Services struct {
 	Cache       *staging.Cache
 	Stays       *stay.Store
 	Numbers     *inplace.Numbers
+	Shells      shellenv.Dir
 	Parts       partrecord.Store
 	Downloader  *staging.Downloader
 	Definitions *Definitions

@@ -45,6 +45,9 @@ type Workspace interface {
 	// Collect returns the outputs that exist.
 	Collect(ctx context.Context, b *definition.Bundle, e *Ended) (Collected, error)
 
+	// End is called when the coordinators have the end of the job, but not for a job that was given back.
+	End(p Prepared)
+
 	// Close releases open files. Forget removes what the workspace has stored outside the attempt's directory.
 	Close()
 	Forget(p Prepared, isCommitted bool)
@@ -81,6 +84,7 @@ func (Defaults) Unclaim(Prepared) error                                       { 
 func (Defaults) Complete(Prepared) error                                      { return nil }
 func (Defaults) Observe(context.Context, *Ended)                              {}
 func (Defaults) Close()                                                       {}
+func (Defaults) End(Prepared)                                                 {}
 func (Defaults) Forget(Prepared, bool)                                        {}
 
 func (Defaults) Peek(_ WrittenFile, open func() (*os.File, error), use func(*os.File) error) error {

@@ -30,10 +30,13 @@ import (
 const valuesFile = "values.json"
 
 // Workspace implements workspace.Workspace.
-type Workspace struct{ project.Script }
+type Workspace struct {
+	project.Script
+	number string // the one-time number, for a job that ends in its preparation
+}
 
 func New(stager *inputs.Stager, attempts workspace.Attempts) *Workspace {
-	return &Workspace{project.NewScript(stager, attempts)}
+	return &Workspace{Script: project.NewScript(stager, attempts)}
 }
 
 func (w *Workspace) startDir(d *definition.Definition) string {
@@ -43,6 +46,7 @@ func (w *Workspace) startDir(d *definition.Definition) string {
 func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job.Permission) (*workspace.Ready, error) {
 	d := b.Definition
 	place, dir := d.OwnSite().InPlace, w.startDir(d)
+	w.number = place.Number
 	if _, err := w.PreviousPart(d); err != nil { // such a job has no parts
 		return nil, err
 	}
@@ -128,6 +132,20 @@ func (w *Workspace) Complete(p workspace.Prepared) error {
 		return nil
 	}
 	return w.Numbers.Complete(*p.Start)
+}
+
+// End removes the environment of the owner's shell, unless a retry may need it.
+func (w *Workspace) End(p workspace.Prepared) {
+	number := w.number
+	if p.Start != nil {
+		number = p.Start.Number
+	}
+	if number == "" {
+		return
+	}
+	if err := w.Shells.Release(number, w.Numbers.Completed(number)); err != nil {
+		w.Logger.Warn("cannot delete the environment that consort sbatch has stored for the job", "error", err)
+	}
 }
 
 func (w *Workspace) Written(context.Context, *definition.Bundle, *workspace.OnDisk) ([]workspace.WrittenFile, error) {

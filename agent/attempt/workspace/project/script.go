@@ -105,16 +105,16 @@ func useAccount(ctx context.Context, e *workspace.Empty, used []string) error {
 		return nil
 	}
 	if d.Packages == nil || own.Conda != "" || len(own.Modules) > 0 || d.JobScript() != nil {
-		found, err := login.Read(ctx, !own.ExportNone || own.Slurm != nil)
+		found, name, err := ownerEnvironment(ctx, e.Job, own)
 		if err != nil {
-			return cmp.Or[error](context.Cause(ctx), job.Failf(definition.ClassSiteConfig, "site %s: %v", e.Site, err))
+			return err
 		}
 		site.Login = found
 		site.Setup.UseAccount(found, own)
 		if site.Variables = site.VariablesOver(found.Variables); d.Packages != nil {
 			site.Variables["PYTHONNOUSERSITE"] = "1" // ~/.local would come before its packages
 		}
-		used = append(used, "its owner's home folder and login environment")
+		used = append(used, "its owner's home folder and "+name)
 		if found.Warning != "" {
 			e.Notes.Add("%s", found.Warning)
 		}
@@ -152,7 +152,11 @@ var ownTopic = strings.TrimSuffix(ids.OwnNote, ": ")
 
 // noteUmask remembers the umask of the owner's login, for outputs that stay at the site.
 func noteUmask(ctx context.Context, e *workspace.Empty, own *definition.ScriptSite, isInJob bool) {
-	found, err := login.Read(ctx, !own.ExportNone)
+	found := e.Permission.Login
+	var err error
+	if found == nil {
+		found, err = login.Read(ctx, !own.ExportNone)
+	}
 	if err != nil {
 		e.Notes.Add("the permissions of the outputs follow the agent's umask instead of the umask of your login, "+
 			"because %v", err)
