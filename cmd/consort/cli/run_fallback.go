@@ -57,6 +57,9 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 	if r.script.Earlier != nil {
 		return nil
 	}
+	if again := r.fitShell(answers, err); again != nil {
+		return again
+	}
 	if again := r.fitStreams(answers, err); again != nil {
 		return again
 	}
@@ -100,6 +103,18 @@ func whatIsTooOld(answers *userapi.SiteAnswers, err error) string {
 		return "the agent of " + answers.Sites[old].Site
 	}
 	return ""
+}
+
+// fitShell gives up the environment of this shell.
+func (r *scriptRun) fitShell(answers *userapi.SiteAnswers, err error) error {
+	what := whatIsTooOld(answers, err)
+	if what == "" || !r.account.HasShell() {
+		return nil
+	}
+	r.insist("Warning: %s needs an upgrade. Until then, the job gets the environment of a new login, and not the "+
+		"environment of this shell.", what)
+	r.script.UseLogin()
+	return errScriptChanged
 }
 
 // fitBuilds gives up the source archives of the lock.

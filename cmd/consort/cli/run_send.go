@@ -80,7 +80,7 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
 		err = r.storeSources(ctx)
 	}
 	if err == nil {
-		err = submit()
+		err = r.submitWithShell(ctx, submit)
 	}
 	if err = r.fitRefusal(ctx, err); errors.Is(err, errScriptChanged) {
 		r.job.Fields = withoutSecrets // they are signed for this digest

@@ -292,7 +292,7 @@ func otherChanges(a, b *definition.Definition) (changed []string) {
 		"the packages": slices.EqualFunc(a.Lock.All(), b.Lock.All(),
 			func(p, q packages.Package) bool { return p.SHA256 == q.SHA256 }),
 		"the software": reflect.DeepEqual(a.Software, b.Software),
-		ofSite:         reflect.DeepEqual(a.OwnSite(), b.OwnSite()),
+		ofSite:         reflect.DeepEqual(ownscript.SiteBesideShell(a), ownscript.SiteBesideShell(b)),
 		"your key":     a.Key == b.Key,
 		otherTypes:     reflect.DeepEqual(varying(a), varying(b)) && reflect.DeepEqual(a.Inputs, b.Inputs),
 	} {
@@ -334,6 +334,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 		return nil
 	}
 	r.tie.set(tied{Sweep: change.Sweep.ID})
+	r.releaseShell(change.Sweep)
 	r.signedSweeps().write(r.versionOf(r.project.Bundle.Digest), change.Sweep.ID)
 	if place := r.account.InPlace; place != nil {
 		r.sweepNumbers().write(r.numberSubject(), place.Number)

@@ -25,7 +25,8 @@ and --wait or "consort run --attach ID" downloads its files.
 
   --array=1-200%20         creates a sweep with one row for each task; the id is the name of that sweep
   --dependency=afterok:ID  accepts the ids that this command prints, and Slurm's job ids
-  --export=ALL,NAME        ALL is the environment of a new login on the cluster; only named variables come from your shell
+  --export=ALL,NAME        on the cluster, a job that runs in place gets the environment of your shell, as with sbatch;
+                           otherwise ALL is a new login's environment, and only named variables come from your shell
   --parsable               prints only the id
   --test-only              asks the cluster's sbatch about the request, and submits nothing
   --wait                   waits for the job, and exits with the job's exit status
@@ -154,6 +155,7 @@ func (r *scriptRun) chooseSubmitDir(ctx context.Context) error {
 	if !r.isSbatch {
 		return nil
 	}
+	r.offerShell(server.ClusterID)
 
 	if script := r.asked.Words[0]; ownscript.LooksLikeSitePath(script) && strings.Contains(script, "/") {
 		r.asked.SubmitDir = script[:strings.LastIndex(script, "/")]

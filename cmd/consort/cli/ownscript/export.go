@@ -14,7 +14,8 @@ import (
 	"consort/shared/sbatch"
 )
 
-// This file obeys --export. ALL means the environment of a login at the site, because the server stores what a job gets.
+// This file obeys --export for a job that cannot get the environment of this shell; see shell.go. ALL then means the
+// environment of a login at the site, because the server stores what a job gets.
 
 var (
 	exportMode = lazyregexp.New(`^(?i:ALL|NONE|NIL)$`)
@@ -26,12 +27,19 @@ var (
 	ofMachine = lazyregexp.New(`^((LD_LIBRARY_|MAN|MODULE|PYTHON)?PATH|TMPDIR|CONDA_.*|VIRTUAL_ENV)$`)
 )
 
-// readExports adds the variables that --export names, and warns of those that the script may miss.
 func (s *Script) readExports(context.Context) error {
-	if !s.job.isJobScript {
-		return nil
+	switch {
+	case !s.job.isJobScript:
+	case s.canPassShell():
+		s.passShell()
+	default:
+		s.exportOverLogin()
 	}
+	return nil
+}
 
+// exportOverLogin adds the variables that --export names, and warns of those that the script may miss.
+func (s *Script) exportOverLogin() {
 	o := cmp.Or(s.job.find("export"), &sbatch.Option{Value: "ALL"})
 	var items []string
 	isNamed := map[string]bool{}
@@ -50,7 +58,6 @@ func (s *Script) readExports(context.Context) error {
 	if exportsAll || s.job.isFromSite && o.Line > 0 {
 		s.warnOfVariables(isNamed, s.job.isFromSite && o.Line > 0)
 	}
-	return nil
 }
 
 // exportOwn gives the job the user's value of a variable, and returns its item for --export.

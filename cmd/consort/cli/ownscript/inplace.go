@@ -207,6 +207,7 @@ func (s *Script) NextVersion(stored *definition.Bundle, onlyFailed bool) {
 		s.keepNumber()
 		own.Round++
 		own.FilesRound = own.Round
+		own.Shell = s.inPlace.Shell
 	default:
 		*own = s.inPlace
 	}

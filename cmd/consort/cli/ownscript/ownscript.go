@@ -18,6 +18,7 @@
 //   - rows.go: what varies in a sweep; stored.go: whether it has changed; requests.go: what is signed for each row
 //   - site.go: what it uses of a personal site; inplace.go: a job in a directory there
 //   - header.go: the options of sbatch; ownslurm.go: at the user's Slurm; jobscript.go: elsewhere; array.go, export.go
+//   - shell.go: whether a job script gets the environment of this shell
 package ownscript
 
 import (
@@ -78,6 +79,7 @@ type Command struct {
 	Environ        []string                 // the user's variables, as NAME=VALUE
 	SweepOfArray   func(id string) string   // for an array of this machine; otherwise ""
 	LoginVariables func() map[string]string // of a new login on this machine; it and its result may be nil
+	Shell          Shell                    // nil: no job gets the environment of this shell
 
 	StateDir     string // has the client's records; empty: none are kept
 	OnlyNamed    bool   // only the script, its modules and the named files are uploaded

@@ -19,6 +19,7 @@ func (s *Script) Continue(earlier *definition.Bundle, folder script.Folder) (asi
 	s.Earlier = earlier
 	s.keepArrayID()
 	s.keepNumber()
+	s.keepShell()
 	s.tooNew = nil
 	list, aside := s.selected.ForSweep(folder)
 	return aside, s.use(list)

@@ -125,6 +125,10 @@ func ChangedVariables(a, b *definition.Definition) []string {
 		changed = append(changed, "the variable "+pythonPathName)
 	}
 
+	if shellOf(a) != shellOf(b) {
+		changed = append(changed, "the variables from your shell")
+	}
+
 	slices.Sort(changed)
 	return slices.Compact(changed)
 }
