@@ -22,8 +22,8 @@ type OtherJob struct {
 
 // OtherLister is implemented by a System that runs a JobScript.
 type OtherLister interface {
-	// OtherJobs returns a list that is not older than the last answer of Queue.
-	OtherJobs(ctx context.Context) ([]OtherJob, error)
+	// OtherJobs returns those in the last answer of Queue. The caller must not change the list.
+	OtherJobs() []OtherJob
 	// ScriptOf returns the script that the batch system has stored for a job.
 	ScriptOf(ctx context.Context, id string) (string, error)
 }
@@ -35,16 +35,15 @@ func (o OtherJob) WorksIn(dir string) bool {
 }
 
 // LeftJobs returns the batch jobs that an ended job script has submitted.
-func (j *Job) LeftJobs(ctx context.Context) (left []OtherJob, _ error) {
+func (j *Job) LeftJobs() (left []OtherJob) {
 	lister, canList := j.tracker.system.(OtherLister)
 	sessions := readEntries(j.spec.Dir, sessionsFile, "\n")
 	if !canList || len(sessions) == 0 {
-		return nil, nil
+		return nil
 	}
 
-	others, err := lister.OtherJobs(ctx)
 	run := j.Verdict().Record
-	for _, o := range others {
+	for _, o := range lister.OtherJobs() {
 		if o.ID == run.ID { // see findByID
 			continue
 		}
@@ -52,7 +51,7 @@ func (j *Job) LeftJobs(ctx context.Context) (left []OtherJob, _ error) {
 			left = append(left, o)
 		}
 	}
-	return left, err
+	return left
 }
 
 func (o OtherJob) wasSubmittedIn(run Record) bool {

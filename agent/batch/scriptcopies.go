@@ -53,8 +53,7 @@ func (t *Tracker) readCopies(ctx context.Context, lister OtherLister, list []Sta
 		return
 	}
 
-	others, _ := lister.OtherJobs(ctx) // after an error, only their origins are missing
-	for _, o := range others {
+	for _, o := range lister.OtherJobs() {
 		reads := t.copies[o.ID].reads
 		if isFollowed[o.ID] || reads == maxScriptReads || !slices.ContainsFunc(lost, o.mayBe) {
 			continue

@@ -67,7 +67,7 @@ func (s *slurmSite) checkCalls(t *testing.T, jobs int) {
 	for name, most := range map[string]int{
 		"sbatch": jobs, "sacct": jobs, "scancel": 2,
 		"sinfo":  gaps(time.Minute) + gaps(speed*5*time.Second), // the pauses for idle nodes are not shortened
-		"squeue": gaps(10*time.Second) + jobs,                   // one more after a job has failed
+		"squeue": gaps(10*time.Second) + jobs,                   // early ones after a cancel
 	} {
 		if n := s.calls(name); n > most {
 			t.Errorf("%d calls of %s for %d jobs in %v, want at most %d", n, name, jobs, time.Since(s.since), most)

@@ -277,9 +277,9 @@ func resubmittedScript(s *scriptSite) {
 	spec := s.spec("sbatch --parsable --hold -D / job.sh")
 	job := s.submit(spec)
 	s.end(job, batch.Exited, 0)
-	left, err := job.LeftJobs(s.Context())
+	left := job.LeftJobs()
 	if len(left) != 1 || left[0].ID+"\n" != logOf(spec) || left[0].HasEnded {
-		s.Errorf("the script has left %+v (%v), want the waiting job %s", left, err, logOf(spec))
+		s.Errorf("the script has left %+v, want the waiting job %s", left, logOf(spec))
 	}
 }
 

@@ -19,9 +19,8 @@ const (
 	fieldMark  = "\x1f"
 )
 
-// queueFormat: id, name, state, reason, node of the wrapper, start, time used without suspension.
-const queueFormat = recordMark + "%i" + fieldMark + "%j" + fieldMark + "%T" + fieldMark + "%r" + fieldMark +
-	"%B" + fieldMark + "%S" + fieldMark + "%M"
+// queueFields are a record of squeue. BatchHost is the node of the wrapper, and TimeUsed leaves out suspensions.
+var queueFields = []string{"JobArrayID", "Name", "State", "Reason", "BatchHost", "StartTime", "TimeUsed"}
 
 // records splits the output of a command into records of n fields. It leaves out all others.
 func records(out string, n int) (list [][]string) {
@@ -45,7 +44,7 @@ var clusterLine = lazyregexp.New(`(?m)^CLUSTER: \S+$`)
 // isBlank reports whether the output of a command has nothing but the name of the cluster.
 func isBlank(out string) bool { return strings.TrimSpace(clusterLine.ReplaceAllString(out, "")) == "" }
 
-// checkQueue returns an error if the output of squeue is not in queueFormat. The header shows the format also if there
+// checkQueue returns an error if the output of squeue lacks the queueFields. The header shows the format also if there
 // is no job, so that a site's banner is no error.
 func checkQueue(out string) error {
 	list := records(out, 7)
@@ -130,6 +129,8 @@ func isWaiting(s batch.State) bool { return s == batch.Queued || s == batch.Held
 // states are Slurm's states of jobs that have not ended. An unknown state is that of a job which may run.
 var states = map[string]batch.State{
 	"PENDING": batch.Queued, "CONFIGURING": batch.Queued, "REQUEUED": batch.Queued, "REQUEUE_FED": batch.Queued,
+	"EXPEDITING": batch.Queued, // requeued, with the highest priority
+
 	"REQUEUE_HOLD": batch.Held, "SPECIAL_EXIT": batch.Held, "RESV_DEL_HOLD": batch.Stuck,
 	"SUSPENDED": batch.Suspended, "STOPPED": batch.Suspended,
 	"COMPLETING": batch.Ending, "STAGE_OUT": batch.Ending,

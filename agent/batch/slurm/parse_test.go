@@ -252,6 +252,12 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+func TestExpeditedJobWaits(t *testing.T) {
+	if got, _ := state("EXPEDITING", "None"); got != batch.Queued {
+		t.Errorf("a job that was requeued with --requeue=expedite is %s, want %s", got, batch.Queued)
+	}
+}
+
 // TestLimitOfUser: a job that waits for a limit of the user while no other one runs is too large by itself.
 func TestLimitOfUser(t *testing.T) {
 	line := func(id, name, state, reason string) string {

@@ -2,7 +2,6 @@ package slurm
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -10,13 +9,16 @@ import (
 	"consort/agent/batch"
 )
 
-// detailFormat follows queueFormat as a record of its own: id, command, working directory, time limit.
-const detailFormat = recordMark + "%i" + fieldMark + "%o" + fieldMark + "%Z" + fieldMark + "%l"
+// Further records of squeue.
+var (
+	detailFields = []string{"JobArrayID", "Command", "WorkDir", "TimeLimit"}
+	originFields = []string{"JobArrayID", "SubmitTime", "AllocNodes", "AllocSID", "JobArrayID"} // the last makes five
+)
 
 // otherName replaces the name of a job if no Spec could have it.
 const otherName = "other"
 
-// detailsByID returns the records of detailFormat.
+// detailsByID returns the records of detailFields.
 func detailsByID(out string) map[string][]string {
 	details := map[string][]string{}
 	for _, f := range records(out, 4) {
@@ -43,52 +45,42 @@ func leaderID(id string) (leader string, isLeader bool) {
 	return leader, component == "" || component == "0"
 }
 
-// others remembers the jobs that the agent has not submitted, so that many ends cause one query.
+// others has the jobs that the agent has not submitted, from the last answer of Queue.
 type others struct {
-	mu     sync.Mutex
-	listed []batch.Status            // by the last answer of Queue
-	origin map[string]batch.OtherJob // by id
+	mu   sync.Mutex
+	jobs []batch.OtherJob
 }
 
-func (o *others) note(list []batch.Status) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.listed = slices.DeleteFunc(slices.Clone(list), func(s batch.Status) bool {
-		return strings.HasPrefix(s.Name, "consort-")
-	})
-}
-
-// OtherJobs implements batch.OtherLister. It needs a command of its own, because the option --format has no field for
-// the submitting process. That command runs only if a job is new.
-func (s *System) OtherJobs(ctx context.Context) (all []batch.OtherJob, err error) {
-	o := &s.others
-	o.mu.Lock()
-	defer o.mu.Unlock()
-
-	if slices.ContainsFunc(o.listed, func(st batch.Status) bool { return o.origin[st.ID].ID == "" }) {
-		var out string
-		out, err = s.squeue(ctx, "--states=all", "--Format=JobArrayID:|,SubmitTime:|,AllocNodes:|,AllocSID:")
-		o.origin = parseOrigins(out)
+// note takes the parsed list, and the output of squeue.
+func (o *others) note(list []batch.Status, out string) {
+	origins := map[string]batch.OtherJob{}
+	for _, f := range records(out, len(originFields)) {
+		id, _ := leaderID(f[0])
+		origins[id] = batch.OtherJob{Submitted: parseTime(f[1]), Host: f[2], Session: f[3]}
 	}
-	for _, st := range o.listed {
-		job := o.origin[st.ID]
+
+	var jobs []batch.OtherJob
+	for _, st := range list {
+		if strings.HasPrefix(st.Name, "consort-") {
+			continue
+		}
+		job := origins[st.ID]
 		job.ID = st.ID
 		job.Dir = st.Dir
 		job.HasEnded = st.State == batch.Ended
-		all = append(all, job)
+		jobs = append(jobs, job)
 	}
-	return all, err
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.jobs = jobs
 }
 
-func parseOrigins(out string) map[string]batch.OtherJob {
-	origins := map[string]batch.OtherJob{}
-	for line := range strings.Lines(out) {
-		if f := strings.Split(strings.TrimSpace(line), "|"); len(f) == 4 {
-			id, _ := leaderID(f[0])
-			origins[id] = batch.OtherJob{ID: id, Submitted: parseTime(f[1]), Host: f[2], Session: f[3]}
-		}
-	}
-	return origins
+// OtherJobs implements batch.OtherLister.
+func (s *System) OtherJobs() []batch.OtherJob {
+	s.others.mu.Lock()
+	defer s.others.mu.Unlock()
+	return s.others.jobs
 }
 
 // ScriptOf implements batch.OtherLister.

@@ -34,7 +34,6 @@ type System struct {
 	runner   program.Runner
 	settings Settings
 	siteEnv  []string // see Config.siteVariables
-	failures failures
 	others   others
 
 	last    atomic.Pointer[layout] // nil until Slurm has answered
@@ -91,7 +90,7 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 // Queue returns the jobs of the agent's account, also those in hidden partitions. Slurm lists a job for some minutes
 // after its end, by default five.
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.squeue(ctx, "--states=all", "--format="+queueFormat+detailFormat)
+	out, err := s.query(ctx, "squeue", "--me", "--all", "--array", "--states=all", "--Format="+queueFormat)
 	if err != nil {
 		return nil, err
 	}
@@ -99,16 +98,21 @@ func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 		return nil, err
 	}
 	list := parseQueue(out)
-	s.others.note(list)
-	if err := s.markPreempted(ctx, list); err != nil {
-		return nil, err
-	}
+	markPreempted(list, out)
+	s.others.note(list, out)
 	return list, nil
 }
 
-func (s *System) squeue(ctx context.Context, states, format string) (string, error) {
-	return s.query(ctx, "squeue", "--me", "--all", "--array", states, format)
-}
+// queueFormat has all that the agent needs, so that one command is enough. Each job has four records, which differ in
+// their numbers of fields. A mark can only follow a field, so a spare field comes first. Fields without a width are
+// not cut off.
+var queueFormat = func() string {
+	format := "JobArrayID:"
+	for _, fields := range [][]string{queueFields, detailFields, originFields, preemptFields} {
+		format += recordMark + "," + strings.Join(fields, ":"+fieldMark+",") + ":"
+	}
+	return format
+}()
 
 // maxRefs is the greatest number of jobs in one command. It keeps the load on Slurm's database low.
 const maxRefs = 500

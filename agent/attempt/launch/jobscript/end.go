@@ -35,7 +35,7 @@ func (l *Launch) Watch(state batch.State) {
 	}
 }
 
-func (l *Launch) Finish(ctx context.Context, p launch.Plan, on *workspace.OnDisk, ended *batch.Job, end batch.Record) launch.Plan {
+func (l *Launch) Finish(_ context.Context, p launch.Plan, on *workspace.OnDisk, ended *batch.Job, end batch.Record) launch.Plan {
 	if p.Slurm == nil { // the record was lost
 		return p
 	}
@@ -47,7 +47,7 @@ func (l *Launch) Finish(ctx context.Context, p launch.Plan, on *workspace.OnDisk
 	}
 	l.Watch(batch.Ending)
 
-	if l.noteLeftJobs(ctx, ended) {
+	if l.noteLeftJobs(ended) {
 		p.Slurm = new(*p.Slurm)
 		p.Slurm.SharesCopy = true
 		l.Notes.Add("these Slurm jobs run in the job's copy of your files, so their outputs remain at the site, in "+
@@ -57,14 +57,9 @@ func (l *Launch) Finish(ctx context.Context, p launch.Plan, on *workspace.OnDisk
 }
 
 // noteLeftJobs warns of batch jobs that the script has submitted, and reports whether one works in its copy.
-func (l *Launch) noteLeftJobs(ctx context.Context, ended *batch.Job) (usesCopy bool) {
-	left, err := ended.LeftJobs(ctx)
-	if err != nil {
-		l.Notes.Add("the site could not check whether the script has submitted other batch jobs: %v", err)
-	}
-
+func (l *Launch) noteLeftJobs(ended *batch.Job) (usesCopy bool) {
 	var ids []string
-	for _, job := range left {
+	for _, job := range ended.LeftJobs() {
 		id, _, _ := strings.Cut(job.ID, "_") // a whole array
 		ids = append(ids, id)
 		usesCopy = usesCopy || !job.HasEnded && job.WorksIn(l.Dir.Work())
