@@ -25,7 +25,7 @@ func (s *Service) Poll(ctx context.Context, site string, r siteapi.PollRequest) 
 	r.LimitQueues()
 	answer, err := s.poll(ctx, sitePoll{site, r, replica.Moment{Time: time.Now()}})
 	if err != nil && s.cfg.Hub.Closed() { // this node stops
-		answer, err = &siteapi.PollResponse{Time: s.cfg.Now()}, nil
+		answer, err = &siteapi.PollResponse{Time: s.cfg.Now(), OwnerWaits: r.OwnerWaits}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -50,6 +50,14 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 	if slices.ContainsFunc(r.Attempts, func(a siteapi.AttemptInfo) bool { return a.Recallable }) {
 		topics = append(topics, watch.Recalls)
 	}
+	owner, err := s.askedOwner(site, &r)
+	if err != nil {
+		return nil, err
+	}
+	followsOwner := owner != "" && len(r.Attempts) == 0
+	if followsOwner {
+		topics = append(topics, watch.Owner(owner))
+	}
 	sub := s.cfg.Hub.Subscribe(topics...)
 	defer sub.Close()
 	if err := s.cfg.Presence.StorePoll(site, r, p.Arrived.Time); err != nil {
@@ -71,6 +79,9 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 		s.cfg.Presence.MarkCompared(site)
 		answer.Questions = s.cfg.Questions.For(site, p.Arrived.Time)
 		answer.JobQuestions = s.cfg.JobQuestions.For(site, p.Arrived.Time)
+		if answer.OwnerWaits, err = s.ownerWaits(owner); err != nil {
+			return nil, err
+		}
 		// A revoked site gets the reason with its next call.
 		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) {
 			return answer, nil
@@ -81,6 +92,10 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 		earlier = answer
 		if !hurried && s.cfg.Presence.AwaitsSign(site) {
 			timer.Reset(sites.SignGap)
+			hurried = true
+		}
+		if !hurried && followsOwner && *answer.OwnerWaits != *r.OwnerWaits {
+			timer.Reset(ownerNewsDelay)
 			hurried = true
 		}
 

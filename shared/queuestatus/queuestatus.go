@@ -64,7 +64,7 @@ func Of(q *siteapi.BatchQueue, age time.Duration) Status {
 		s.State = Free
 	}
 
-	s.Text = s.coresText(len(q.Turnover) > 0) + s.waitsText()
+	s.Text = s.coresText(q) + s.waitsText()
 	return s
 }
 
@@ -131,10 +131,13 @@ func idleRoom(q *siteapi.BatchQueue) (room siteapi.Capacity) {
 	return room
 }
 
-func (s *Status) coresText(hasTurnover bool) string {
+func (s *Status) coresText(q *siteapi.BatchQueue) string {
 	where := ""
 	if s.Partition != "" {
 		where = " in " + s.Partition
+	}
+	if s.IdleCores == nil && q.IsResting {
+		return "idle cores" + where + " are checked only while jobs are waiting"
 	}
 	if s.IdleCores == nil {
 		return "the batch system does not report idle cores" + where
@@ -144,7 +147,7 @@ func (s *Status) coresText(hasTurnover bool) string {
 	switch {
 	case *s.IdleCores == 0 || s.State != Busy:
 		return text
-	case hasTurnover:
+	case len(q.Turnover) > 0:
 		return text + ", but only some recent jobs have started on them"
 	}
 	return text + ", but jobs do not start on them"

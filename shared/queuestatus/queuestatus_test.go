@@ -26,6 +26,8 @@ func TestStatusAndFreeRoom(t *testing.T) {
 			6, "free: 6 of 64 cores idle"},
 		{siteapi.BatchQueue{IsIdleUnknown: true},
 			10, "unknown: the batch system does not report idle cores"},
+		{siteapi.BatchQueue{Partition: "long", IsIdleUnknown: true, IsResting: true},
+			10, "unknown: idle cores in long are checked only while jobs are waiting"},
 		{siteapi.BatchQueue{IsIdleUnknown: true, Waiting: 1, LongestWaitSeconds: math.MaxInt64},
 			0, "busy: the batch system does not report idle cores, a job has been waiting for 366 d"},
 		{siteapi.BatchQueue{Partition: "a\n\x1b", Idle: []siteapi.NodeKind{{Count: -1, Cores: -8}}},

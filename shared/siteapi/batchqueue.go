@@ -25,6 +25,8 @@ type BatchQueue struct {
 	WholeNodes bool `json:"wholeNodes,omitempty"`
 	// IsIdleUnknown is set if the batch system does not say what is idle.
 	IsIdleUnknown bool `json:"idleUnknown,omitempty"`
+	// IsResting is set with IsIdleUnknown if the agent does not ask; see PollResponse.OwnerWaits.
+	IsResting bool `json:"resting,omitempty"`
 	// Blocked are sizes of jobs that did not start although nodes were idle, for example because of a reservation or a
 	// limit of the account. Idle is of no use to a job that is at least as large as one of them.
 	Blocked []JobSize `json:"blocked,omitempty"`

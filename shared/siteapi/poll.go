@@ -81,6 +81,9 @@ type PollRequest struct {
 	Suspects []Suspect `json:"suspects,omitempty"`
 	// Queues say whether jobs really start. The first one is the batch system's default. Older agents send none.
 	Queues []BatchQueue `json:"queues,omitempty"`
+	// OwnerWaits is the last PollResponse.OwnerWaits that the agent of a personal site has got. A poll without attempts
+	// is answered soon if that is no longer true. Shared sites and older agents send none.
+	OwnerWaits *bool `json:"ownerWaits,omitempty"`
 
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait
@@ -246,6 +249,9 @@ type PollResponse struct {
 	// Downtime is the start of the site's next planned downtime, or of the current one. Jobs with checkpoints stop
 	// before it.
 	Downtime time.Time `json:"downtime,omitzero"`
+	// OwnerWaits says whether the owner of a personal site has jobs that have not started, at any site or at none. If not,
+	// an agent without attempts rests. It answers PollRequest.OwnerWaits. Older coordinators send none.
+	OwnerWaits *bool `json:"ownerWaits,omitempty"`
 	// Questions are those of the owner of a personal site. They are repeated until FilesPath gets their answers.
 	Questions []FileQuestion `json:"questions,omitempty"`
 	// JobQuestions are repeated until RunningPath gets their answers.

@@ -234,3 +234,42 @@ func TestReturnedLeasesCountForQuota(t *testing.T) {
 	w.Want(200, w.den.Post(a.Path()+"/return", siteapi.ReturnRequest{}))
 	w.WantPhase(job, "ERROR")
 }
+
+func TestPersonalSiteLearnsOfWaitingJobs(t *testing.T) {
+	w := newOwnWorld(t)
+	believing := func(waits bool) siteapi.PollRequest {
+		r := w.den.PollRequest(0, int(siteapi.MaxPollWait/time.Second))
+		r.OwnerWaits = &waits
+		return r
+	}
+	want := func(after string, answer <-chan *coordtest.PollAnswer, waits bool) {
+		t.Helper()
+		select {
+		case got := <-answer:
+			if !cmp.Equal(got.OwnerWaits, &waits) {
+				t.Fatalf("after %s: ownerWaits (-want +got): %s", after, cmp.Diff(&waits, got.OwnerWaits))
+			}
+		case <-time.After(siteapi.MaxPollWait - 10*time.Second):
+			t.Fatalf("after %s, the poll is still held, want an answer with ownerWaits = %v", after, waits)
+		}
+	}
+
+	w.start(coordtest.Bob)
+	r := believing(true)
+	r.Wait = 0
+	if got := w.SendPoll(w.den, r).OwnerWaits; got == nil || *got {
+		t.Errorf("with a job of another user: got ownerWaits = %v, want false", got)
+	}
+
+	held := w.HoldPoll(w.den, believing(false))
+	own := w.start(coordtest.Alice)
+	want("a job of the owner", held, true)
+
+	if got := w.den.Poll(0, 0).OwnerWaits; got != nil {
+		t.Errorf("an older agent has got ownerWaits = %v, want none", *got)
+	}
+
+	held = w.HoldPoll(w.den, believing(true))
+	w.send(200, coordtest.Alice, "POST /jobs/"+coordtest.JobID(own)+"/abort", "")
+	want("the abort of that job", held, false)
+}
