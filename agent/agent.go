@@ -7,6 +7,7 @@
 //   - queues.go: what a poll reports about the batch queues
 //   - batchsystem.go: the supported batch systems
 //   - personal.go: what only the site of a single user does
+//   - resting.go: when such a site leaves the batch system and the disk alone
 //   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
 //   - suspects.go: connects package suspect, which finds broken nodes, with the batch system and the polls
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
@@ -49,6 +50,7 @@ import (
 	"consort/agent/journal"
 	"consort/agent/kept"
 	"consort/agent/partrecord"
+	"consort/agent/rest"
 	"consort/agent/shellenv"
 	"consort/agent/staging"
 	"consort/agent/stay"
@@ -80,6 +82,7 @@ type Agent struct {
 	policy *policyFile
 	batch  *batch.Tracker
 	rt     *attempt.Runtime
+	rest   *rest.State // nil at a shared site
 
 	// Leases that an earlier process may not have confirmed; used by the polling goroutine only.
 	oldLeases []*attempt.Attempt
@@ -99,6 +102,8 @@ type Agent struct {
 	mu       sync.Mutex
 	attempts map[siteapi.AttemptRef]*attempt.Attempt
 	heldPoll *heldPoll // nil: none
+
+	ownerWaits bool // see siteapi.PollResponse; guarded by mu
 }
 
 // Run runs an agent until ctx ends, and then returns nil; running jobs continue. It returns an error when it cannot
@@ -115,6 +120,9 @@ func Run(ctx context.Context, cfg Config) error {
 	a := &Agent{
 		cfg: cfg, logger: cfg.Logger, boot: rand.Text(), stop: stop,
 		attempts: map[siteapi.AttemptRef]*attempt.Attempt{},
+	}
+	if cfg.IsPersonal() {
+		a.rest = rest.New()
 	}
 
 	closeAll, err := a.openAll()
@@ -291,9 +299,10 @@ func (a *Agent) run(ctx context.Context) error {
 	if a.rt.Kept != nil {
 		a.wg.Go(func() { a.rt.Kept.Run(ctx, a.client, a.logger) })
 		a.wg.Go(func() { a.pruneShells(ctx) })
+		a.wg.Go(func() { a.watchOwnFiles(ctx) })
 	}
 	a.wg.Go(func() {
-		a.policy.refusals.watch(ctx, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)
+		a.policy.refusals.watch(ctx, a.rest, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)
 	})
 
 	if err := a.keepPolling(ctx); err != nil {
@@ -338,6 +347,7 @@ func (a *Agent) resumeAttempts(ctx context.Context) error {
 func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
 	a.mu.Lock()
 	a.attempts[at.Ref()] = at
+	a.updateRest()
 	a.mu.Unlock()
 	a.wg.Go(func() {
 		err := at.Run(ctx)

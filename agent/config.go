@@ -65,7 +65,7 @@ type Batch struct {
 	GPUs        int           // GPUs for all attempts together; 0: all that the batch system has
 	MemoryBytes int64         // memory for all attempts together; 0: all that the batch system has
 	Sandbox     string        // for local: SandboxAuto or SandboxNone; empty: SandboxAuto
-	QueryGap    time.Duration // shortest time between two queries of the batch system; 0: 10 s
+	QueryGap    time.Duration // shortest time between two queries of a kind; 0: 10 s, with early queries
 	Pack        bool          // equal jobs share batch jobs; no effect for local
 	WholeNodes  bool          // with Pack: each batch job gets a whole node, also if the batch system does not say so
 	MPI         []string      // command that starts a program once for each task; empty: the batch system's own

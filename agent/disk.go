@@ -10,7 +10,6 @@ import (
 
 	"consort/agent/attempt"
 	"consort/agent/staging"
-	"consort/shared/retry"
 )
 
 // defaultMinFree is the free disk space in bytes below which the agent accepts no jobs. A disk with a tenth of its
@@ -44,7 +43,7 @@ func (a *Agent) watchCache(ctx context.Context) {
 			counted = time.Now()
 		}
 		a.rt.Cache.KeepMinFree()
-		if retry.Sleep(ctx, workCheckGap) != nil {
+		if a.rest.Sleep(ctx, workCheckGap, longRestingGap) != nil {
 			return
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"consort/agent/slots"
 	"consort/agent/status"
 	"consort/shared/definition"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -108,7 +107,7 @@ func (a *Agent) newSlots() *slots.Table {
 
 // watchSlots updates slots and offer from time to time, until ctx ends.
 func (a *Agent) watchSlots(ctx context.Context) {
-	for retry.Sleep(ctx, slotCheckInterval) == nil {
+	for a.rest.Sleep(ctx, slotCheckInterval, longRestingGap) == nil {
 		a.rt.Slots.Update()
 		a.reduceOffer()
 	}

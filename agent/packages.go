@@ -43,24 +43,31 @@ func (c *Config) CreatePackageFolder(p *policy.Packages) (environment.Folder, er
 
 // watchEnvironments keeps up to date what polls say about environments.
 func (a *Agent) watchEnvironments(ctx context.Context) {
-	for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; pause = environmentsGap {
+	for {
 		if p := a.policy.summary().packages; p != nil {
 			a.rt.Environments.Refresh(a.cfg.PackageFolder(p))
+		}
+		if a.rest.Sleep(ctx, environmentsGap, longRestingGap) != nil {
+			return
 		}
 	}
 }
 
 // removeUnwantedEnvironments stops the installations for which no job waits any more.
 func (a *Agent) removeUnwantedEnvironments(ctx context.Context) {
-	for {
+	for gap := environmentsGap; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-a.rt.Environments.Abandoned:
-		case <-time.After(environmentsGap): // its jobs may have ended while the agent was not running
+		case <-time.After(gap): // its jobs may have ended while the agent was not running
 		}
 		if p := a.policy.summary().packages; p != nil {
 			a.wg.Go(func() { a.rt.Environments.RemoveUnwanted(ctx, a.cfg.PackageFolder(p)) }) // a cancel can take long
+		}
+		gap = environmentsGap
+		if a.rest.IsResting() {
+			gap = longRestingGap
 		}
 	}
 }

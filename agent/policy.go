@@ -24,7 +24,6 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/packages"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -362,7 +361,7 @@ func describePolicyError(err error) string {
 
 // watchPolicy makes the agent report a changed policy at once, instead of after the held poll.
 func (a *Agent) watchPolicy(ctx context.Context) {
-	for retry.Sleep(ctx, policyCheckInterval) == nil {
+	for a.rest.Sleep(ctx, policyCheckInterval, restingGap) == nil {
 		a.reportPolicy()
 	}
 }

@@ -62,6 +62,7 @@ func (a *Agent) keepPolling(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrFenced, err)
 		case err != nil:
 			a.logger.Warn(describePollError(err)+"; running jobs continue", "error", err)
+			a.noteOwnerWaits(false) // no job can arrive
 			if pause.Wait(ctx, client.RetryAfter(err)) != nil {
 				return nil
 			}
@@ -179,7 +180,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		Problem: ready.problem, Tags: ready.tags, Software: ready.software, Wait: int(siteapi.MaxPollWait / time.Second),
 		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{}, Unprotected: ready.exposure.String(),
 		Energy: ready.energy, Tests: ready.tests, Suspects: ready.suspects, Start: a.start, Number: a.polls.Add(1),
-		Packages: ready.installs, Environments: ready.environments,
+		Packages: ready.installs, Environments: ready.environments, OwnerWaits: a.knownOwnerWaits(),
 	}
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes
@@ -216,6 +217,7 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 	a.pusher.SetServers(a.pusher.trusted(answer.SFTP))
 	if news {
 		a.serveStays(ctx, answer.Stays)
+		a.rest.Stir() // the status shows the first contact
 	}
 
 	for _, q := range answer.Questions {
@@ -241,6 +243,7 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 		}
 	}
 	a.confirmLeases(ctx, leased)
+	a.noteOwnerWaits(answer.OwnerWaits == nil || *answer.OwnerWaits) // an older coordinator would not end a rest
 	return news || len(leased) > 0
 }
 

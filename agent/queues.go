@@ -11,7 +11,6 @@ import (
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/shared/queuestatus"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -43,6 +42,7 @@ func (a *Agent) removeAttempt(at *attempt.Attempt) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.attempts, at.Ref())
+	a.updateRest()
 }
 
 // indexOf returns the index of a placement, or -1. The caller holds mu.
@@ -116,6 +116,7 @@ func (a *Agent) observeQueues() []outlook.Report {
 		part := a.batch.Capacity().Partition(where.Partition)
 		report.Partition = part.Name
 		report.Cores = part.Cores
+		report.IsResting = report.IsIdleUnknown && a.rest.IsResting()
 		reports = append(reports, report)
 	}
 	return reports
@@ -130,7 +131,7 @@ func (q *batchQueues) describe() []queuestatus.Status {
 
 // watchQueues ends the held poll when its reports about the batch queues are out of date.
 func (a *Agent) watchQueues(ctx context.Context) {
-	for retry.Sleep(ctx, queueCheckInterval) == nil {
+	for a.rest.Sleep(ctx, queueCheckInterval, longRestingGap) == nil {
 		a.mu.Lock()
 		held := a.heldPoll
 		a.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/agent/rest"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -131,13 +131,16 @@ func (r *refusals) due(all bool) map[*refusedRule][]Trial {
 // watch submits trial jobs for stopped rules until ctx ends: from time to time, and when the file changes that the
 // doctor writes after a trial job of its own.
 func (r *refusals) watch(
-	ctx context.Context, doctor watchedFile, offer func(context.Context, Trial) error, logger *slog.Logger,
+	ctx context.Context, resting *rest.State, doctor watchedFile, offer func(context.Context, Trial) error,
+	logger *slog.Logger,
 ) {
 	doctor.remember()
-	for retry.Sleep(ctx, policyCheckInterval) == nil {
+	for resting.Sleep(ctx, policyCheckInterval, longRestingGap) == nil {
 		hasRun := doctor.hasChanged()
 		if hasRun {
 			doctor.remember()
+		} else if resting.IsResting() {
+			continue
 		}
 		for rule, trials := range r.due(hasRun) {
 			if err := offerUntilAccepted(ctx, trials, offer); err != nil {

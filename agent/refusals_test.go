@@ -85,7 +85,7 @@ func TestTrialEndsTheStop(t *testing.T) {
 		var r refusals
 		var accepts atomic.Bool
 		var trials atomic.Int32
-		go r.watch(t.Context(), watchedFile{path: doctor}, func(_ context.Context, job Trial) error {
+		go r.watch(t.Context(), nil, watchedFile{path: doctor}, func(_ context.Context, job Trial) error {
 			if trials.Add(1); !accepts.Load() || job.Resources.Cores > 1 {
 				return errInvalidAccount
 			}

@@ -28,15 +28,11 @@ type statusWriter struct {
 // reportStatus keeps the status up to date until ctx ends.
 func (a *Agent) reportStatus(ctx context.Context) {
 	w := &statusWriter{agent: a, started: time.Now()}
-	ticker := time.NewTicker(statusInterval)
-	defer ticker.Stop()
 	for {
 		w.write(true)
-		select {
-		case <-ctx.Done():
+		if a.rest.Sleep(ctx, statusInterval, status.RestingRefresh) != nil {
 			w.write(false)
 			return
-		case <-ticker.C:
 		}
 	}
 }

@@ -39,13 +39,12 @@ func (a *Agent) watchSuspects(ctx context.Context) {
 		return
 	}
 	saved, _ := os.ReadFile(a.suspectsFile()) // openSuspects has logged the error
-	ticker := time.NewTicker(suspectsInterval)
-	defer ticker.Stop()
 	for {
+		a.rest.AwaitEnd(ctx, restingGap)
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(suspectsInterval):
 		case <-a.rt.Suspects.Urgent():
 		}
 		a.reviewSuspects()

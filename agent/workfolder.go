@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/staging"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -87,7 +86,7 @@ func (a *Agent) watchWorkFolder() (wait func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for retry.Sleep(ctx, workCheckGap) == nil {
+		for a.rest.Sleep(ctx, workCheckGap, restingGap) == nil {
 			a.work.ask(a.rt.WorkFolder, a.rt.Cache)
 		}
 	}()
@@ -105,7 +104,7 @@ func (a *Agent) watchWorkFolder() (wait func()) {
 
 // reportWorkProblems logs a problem of the work folder and its end, and makes it the reason of the jobs that are here.
 func (a *Agent) reportWorkProblems(ctx context.Context) {
-	for before := ""; retry.Sleep(ctx, time.Second) == nil; {
+	for before := ""; a.rest.Sleep(ctx, time.Second, restingGap) == nil; {
 		problem := a.workProblem()
 		switch {
 		case problem == before && problem == "":

@@ -11,6 +11,7 @@ import (
 	"consort/shared/failpoint"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
+	"consort/shared/wake"
 )
 
 // Partition returns the partition with a name. An empty name selects the first one. If there is none, its field
@@ -131,22 +132,62 @@ var (
 	failedGap   = failpoint.Shorten(10 * time.Second) // the same after a failure; until an answer, the site gets no jobs
 )
 
+// The same while the agent rests. A query takes up to five commands in Slurm, but fails at the first one.
+const (
+	restingCapacityGap = time.Hour
+	restingFailedGap   = 5 * time.Minute
+)
+
 // watchCapacity asks the batch system from time to time what it has.
 func (t *Tracker) watchCapacity(ctx context.Context) {
 	var pace pacer
-	for retry.Sleep(ctx, time.Until(pace.next)) == nil {
+	for ctx.Err() == nil {
 		begun := time.Now()
 		err := t.QueryCapacity(ctx)
-		if pace.gap = capacityGap; err != nil {
-			pace.gap = failedGap
+		t.endPostponement()
+		t.cfg.Rest.Stir() // the next poll reports the answer
+
+		gap, restingGap := capacityGap, restingCapacityGap
+		if err != nil {
+			gap, restingGap = failedGap, restingFailedGap
 		}
+		pace.gap = t.allowedGap(gap)
 		pace.done(begun, err)
+
+		if retry.Sleep(ctx, time.Until(pace.next)) == nil && t.cfg.Rest.IsResting() {
+			t.beginPostponement()
+			t.cfg.Rest.AwaitEnd(ctx, restingGap-pace.gap)
+		}
 	}
 }
 
-// LearnCapacity asks the batch system what it has, unless it has answered before. Problem reports a failure.
+func (t *Tracker) beginPostponement() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.renewed = make(chan struct{})
+}
+
+func (t *Tracker) endPostponement() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.renewed != nil {
+		close(t.renewed)
+		t.renewed = nil
+	}
+}
+
+// LearnCapacity asks the batch system what it has, unless it has answered before. After a rest, it waits for a new
+// answer, so that no job is judged by an old one. Problem reports a failure.
 func (t *Tracker) LearnCapacity(ctx context.Context) {
-	if len(t.Capacity().Partitions) == 0 {
+	t.mu.Lock()
+	renewed := t.renewed
+	isKnown := len(t.capacity.Partitions) > 0
+	mayAsk := time.Since(t.capacityAsked) >= t.allowedGap(0)
+	t.mu.Unlock()
+
+	if renewed != nil {
+		_ = wake.Await(ctx, renewed) // the caller's next step ends with ctx, too
+	} else if !isKnown && mayAsk {
 		_ = t.QueryCapacity(ctx)
 	}
 }
@@ -163,6 +204,7 @@ func (t *Tracker) QueryCapacity(ctx context.Context) error {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.capacityAsked = time.Now()
 	if err != nil {
 		if ctx.Err() == nil {
 			t.capacityProblem = cmp.Or(unreadable(err), "the batch system does not respond")

@@ -43,21 +43,21 @@ func (j *Job) CurrentUse(ctx context.Context) *siteapi.CurrentUse {
 	sampled := readCurrentUse(j.spec)
 	isUnseen := j.spec.JobScript != nil || sampled != nil && sampled.Partial
 	if canMeasure && isUnseen && !j.IsPacked() {
-		if measured := j.measured.renew(ctx, system, id); measured != nil {
+		if measured := j.measured.renew(ctx, t, system, id); measured != nil {
 			return measured
 		}
 	}
 	return sampled
 }
 
-func (last *lastMeasurement) renew(ctx context.Context, system Measurer, id string) *siteapi.CurrentUse {
+func (last *lastMeasurement) renew(ctx context.Context, t *Tracker, system Measurer, id string) *siteapi.CurrentUse {
 	last.mu.Lock()
 	defer last.mu.Unlock()
 	gap := measureGap
 	if last.use == nil { // the job may have just started
 		gap /= 3
 	}
-	if time.Since(last.time) < gap {
+	if time.Since(last.time) < gap || !t.claimMeasurement() {
 		return last.use
 	}
 	use := system.Measure(ctx, id)
@@ -67,6 +67,17 @@ func (last *lastMeasurement) renew(ctx context.Context, system Measurer, id stri
 	last.use = use
 	last.time = time.Now()
 	return use
+}
+
+// claimMeasurement reports whether the administrator's gap allows a question about any job now, and counts it.
+func (t *Tracker) claimMeasurement() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if time.Since(t.measured) < t.allowedGap(0) {
+		return false
+	}
+	t.measured = time.Now()
+	return true
 }
 
 func readCurrentUse(spec Spec) *siteapi.CurrentUse {

@@ -13,7 +13,7 @@ import (
 // minIdleGap is the usual time between two queries of the idle nodes. A long QueryGap makes it longer.
 const minIdleGap = 15 * time.Second
 
-// idleCostFactor is costFactor for these queries, which continue while the site has no jobs.
+// idleCostFactor is costFactor for these queries, which continue while a shared site has no jobs.
 const idleCostFactor = 20
 
 // Idle has what is free on each node, by the name of the partition. Nothing is known about a missing partition.
@@ -36,14 +36,20 @@ type idleState struct {
 func (t *Tracker) idleGap() time.Duration { return max(minIdleGap, t.cfg.QueryGap*3/2) }
 
 // Idle returns the last answer about the idle nodes of a placement. The Tracker asks only while Idle is being called.
+// While the agent rests, the nodes are unknown.
 func (t *Tracker) Idle(where Placement) outlook.Nodes {
 	if reader, ok := t.system.(IdleReader); ok && t.direct {
 		_ = t.queryIdle(context.Background(), reader) // after an error, the idle nodes are unknown
 	}
-	wake.Up(t.idleWanted)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.cfg.Rest.IsResting() {
+		t.idle = idleState{}
+	} else {
+		wake.Up(t.idleWanted)
+	}
+
 	whole := t.capacity.Partition(where.Partition)
 	needsWholeNodes := t.givesWholeNodes(whole, where)
 	nodes := outlook.Nodes{AreWhole: needsWholeNodes && !t.cfg.Pack}
@@ -103,13 +109,13 @@ func (t *Tracker) watchIdle(ctx context.Context) {
 			return
 		case <-t.idleWanted:
 		}
-		if !pace.isDue() || !t.isIdleOutdated() {
+		if t.cfg.Rest.IsResting() || !pace.isDue() || !t.isIdleOutdated() {
 			continue
 		}
 
 		begun := time.Now()
 		err := t.queryIdle(ctx, reader)
-		pace.gap = max(t.idleGap()/3, idleCostFactor*pace.cost.usual)
+		pace.gap = max(t.allowedGap(t.idleGap()/3), idleCostFactor*pace.cost.usual)
 		pace.done(begun, err)
 		if err != nil && !hasFailed && ctx.Err() == nil {
 			t.cfg.Logger.Warn("the batch system does not report which nodes are idle; trying again", "error", err)

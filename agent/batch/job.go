@@ -102,6 +102,7 @@ func (t *Tracker) add(j *Job) *Job {
 	t.mu.Lock()
 	t.jobs[j.spec.Name] = j
 	t.mu.Unlock()
+	wake.Up(t.filesWanted)
 	wake.Up(t.queryWanted)
 	return j
 }

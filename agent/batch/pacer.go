@@ -36,3 +36,11 @@ func (p *pacer) done(begun time.Time, err error) {
 	p.cost.add(begun, err == nil)
 	p.next = time.Now().Add(max(p.gap, costFactor*p.cost.usual))
 }
+
+// allowedGap returns the wanted time between two queries of a kind, unless the administrator demands more.
+func (t *Tracker) allowedGap(wanted time.Duration) time.Duration {
+	if t.cfg.IsGapStrict {
+		return max(wanted, t.cfg.QueryGap)
+	}
+	return wanted
+}

@@ -34,8 +34,8 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		queue, cancels = pacer{}, pacer{}
 	}
 
-	early := pacer{gap: earlyGap}
-	rows := pacer{gap: rowQueryGap}
+	early := pacer{gap: t.allowedGap(earlyGap)}
+	rows := pacer{gap: t.allowedGap(rowQueryGap)}
 	answers := true
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -55,7 +55,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 			err := t.queryQueue(ctx)
 			queue.done(begun, err)
 			rows.done(begun, err)
-			if isEarly {
+			if isEarly || t.cfg.IsGapStrict {
 				early.done(begun, err)
 			}
 			if ctx.Err() != nil {

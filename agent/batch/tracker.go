@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"consort/agent/rest"
 	"consort/shared/failpoint"
 )
 
@@ -22,6 +23,10 @@ type TrackerConfig struct {
 	// QueryGap is the shortest time between two queries of the queue, and between two of the accounting. After a slow
 	// answer, the pause is longer. 0: 10 s.
 	QueryGap time.Duration
+	// IsGapStrict makes QueryGap hold for each kind of query. So there are no early queries of the queue.
+	IsGapStrict bool
+	// Rest pauses the queries of what the batch system has, and of its idle nodes. nil: the agent never rests.
+	Rest *rest.State
 	// FileDelay is how late the files of a wrapper may appear here, because their file system is shared. 0: 70 s, as NFS
 	// keeps the names of a folder for a minute.
 	FileDelay time.Duration
@@ -77,6 +82,7 @@ type Tracker struct {
 	queryWanted  chan struct{} // a value makes watchQueue work now
 	submitWanted chan struct{} // a value makes sendSubmits work now
 	recordWanted chan struct{} // a value makes watchAccounting work now
+	filesWanted  chan struct{} // a value tells watchFiles that there is a new job
 
 	ticketNews    chan struct{} // a value says that the wrapper of a job with a ticket has news
 	packsWanted   chan struct{} // a value ends a long pause of watchPacks
@@ -91,6 +97,10 @@ type Tracker struct {
 	busy     map[string]busyState // by placement; missing: it takes jobs
 	room     room
 	capacity Capacity
+
+	capacityAsked time.Time     // when the last query ended
+	renewed       chan struct{} // closed after the query that a rest has postponed; nil: there is none
+	measured      time.Time     // when the use of a job was last asked for, with IsGapStrict
 
 	rowQueries int // how many early queries the ends of rows can still cause
 
@@ -130,9 +140,12 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
 		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]pause{},
 		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
-		ticketNews: make(chan struct{}, 1),
-		copies:     map[string]scriptCopy{},
-		avoiding:   map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1), idleWanted: make(chan struct{}, 1),
+		ticketNews: make(chan struct{}, 1), filesWanted: make(chan struct{}, 1),
+		copies:   map[string]scriptCopy{},
+		avoiding: map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1), idleWanted: make(chan struct{}, 1),
+	}
+	if direct { // its queries cost nothing
+		t.cfg.IsGapStrict, t.cfg.Rest = false, nil
 	}
 	if direct || cfg.Work == "" {
 		t.cfg.Pack = false

@@ -13,17 +13,22 @@ import (
 	"time"
 
 	"consort/agent"
+	"consort/agent/rest"
 	"consort/shared/failpoint"
 	"consort/shared/filelock"
 	"consort/shared/retry"
+	"consort/shared/wake"
 )
 
 // Locks of Lustre and GPFS often count only on one node. So the agent is the process that has created the file with the
 // greatest number in the folder claims, for as long as it writes to it. Only one process can create the next file.
 
 var (
-	beatGap   = failpoint.Shorten(3 * time.Second)
-	deadAfter = max(5*time.Second, 10*beatGap) // without a beat
+	// beatGap is long, because each beat is a synced write to the home directory. It must stay well below 30 s, after
+	// which older programs take an agent for dead.
+	beatGap   = failpoint.Shorten(15 * time.Second)
+	deadAfter = max(5*time.Second, 3*beatGap) // without a beat
+	lookGap   = beatGap / 50                  // while waiting for a beat, or for the agent's end
 )
 
 const (
@@ -77,16 +82,16 @@ func (c claim) isAlive(ctx context.Context) bool {
 		}
 	}
 	for end := time.Now().Add(deadAfter); time.Now().Before(end); {
-		if retry.Sleep(ctx, beatGap/10) != nil || c.read() != first {
+		if retry.Sleep(ctx, lookGap) != nil || c.read() != first {
 			return !strings.HasPrefix(c.read(), released)
 		}
 	}
 	return false
 }
 
-// hold runs work as the only agent. It fails with agent.ErrFenced if there is another one.
-func (f Folder) hold(ctx context.Context, work func(context.Context) error) error {
-	_ = os.Mkdir(f.file("claims"), 0o700) // newest reports an error
+// hold runs work as the only agent. It fails with agent.ErrFenced if there is another one. A value in stopNews makes it
+// look for a request to stop before the next beat.
+func (f Folder) hold(ctx context.Context, stopNews <-chan struct{}, work func(context.Context) error) error {
 	old, _, err := f.newest()
 	if err != nil {
 		return err
@@ -121,9 +126,16 @@ func (f Folder) hold(ctx context.Context, work func(context.Context) error) erro
 		select {
 		case err := <-ended:
 			return err
+		case <-stopNews:
 		case <-time.After(beatGap):
 		}
 	}
+}
+
+// watchStops sends a value after Stop was called on this node, until ctx ends.
+func (f Folder) watchStops(ctx context.Context, news chan<- struct{}) {
+	pattern := filepath.Join(f.file("claims"), "*"+stopFile)
+	_ = rest.WatchFiles(ctx, func() { wake.Up(news) }, pattern) // the next beat finds the request too
 }
 
 // Stop ends the agent on whichever node it runs. Its jobs continue.
@@ -138,7 +150,7 @@ func (f Folder) Stop(ctx context.Context) error {
 		return err
 	}
 	for c.isAlive(ctx) {
-		if retry.Sleep(ctx, beatGap/10) != nil {
+		if retry.Sleep(ctx, lookGap) != nil {
 			return fmt.Errorf("the agent on %s does not stop; log in there, and kill consort-agent", c.host())
 		}
 	}

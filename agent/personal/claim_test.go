@@ -24,7 +24,7 @@ func TestOnlyOneAgent(t *testing.T) {
 		begun := time.Now()
 		for range cap(ended) {
 			go func() {
-				ended <- f.hold(t.Context(), func(ctx context.Context) error {
+				ended <- f.hold(t.Context(), nil, func(ctx context.Context) error {
 					started <- time.Since(begun)
 					<-ctx.Done()
 					return context.Cause(ctx)

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -45,7 +46,16 @@ func (l logFile) Write(line []byte) (int, error) {
 
 // Run runs the agent until ctx ends. It fails with agent.ErrFenced if one runs already, and after Stop.
 func (f Folder) Run(ctx context.Context, version string) error {
-	return f.hold(ctx, func(ctx context.Context) error {
+	_ = os.Mkdir(f.file("claims"), 0o700) // hold reports an error
+
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stopNews := make(chan struct{}, 1)
+	watcher.Go(func() { f.watchStops(ctx, stopNews) })
+
+	return f.hold(ctx, stopNews, func(ctx context.Context) error {
 		logger := slog.New(slog.NewTextHandler(logFile(f.log()), nil)).With("host", host())
 		defer interrupt.SurviveHangup(logger)()
 		cfg, err := agent.LoadConfig(f.config())

@@ -30,6 +30,8 @@ const (
 const (
 	// Refresh is the longest time between two writes of a running agent.
 	Refresh = 15 * time.Second
+	// RestingRefresh replaces Refresh while a personal agent rests.
+	RestingRefresh = 2 * Refresh
 	// aliveFor is how old the file may be while the agent counts as running.
 	aliveFor = 4 * Refresh
 )
@@ -109,17 +111,20 @@ func Read(state string) (*Status, error) {
 	return s, nil
 }
 
+// DrainFile returns the file that Drain creates in a state folder.
+func DrainFile(state string) string { return filepath.Join(state, drainFile) }
+
 // Drain makes the agent accept no new jobs until Resume, also after a restart. reason is for the users, or empty.
 func Drain(state, reason string) error {
 	if err := os.MkdirAll(state, 0o700); err != nil {
 		return fmt.Errorf("create the state directory: %w", err)
 	}
-	return atomicfile.Write(filepath.Join(state, drainFile), []byte(reason+"\n"), 0o600)
+	return atomicfile.Write(DrainFile(state), []byte(reason+"\n"), 0o600)
 }
 
 // Resume ends a Drain. It is no error if the site is not drained.
 func Resume(state string) error {
-	err := os.Remove(filepath.Join(state, drainFile))
+	err := os.Remove(DrainFile(state))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -158,7 +163,7 @@ const maxReason = 500
 
 // Drained reports whether the site is drained, and the reason. A file that cannot be read counts as drained.
 func Drained(state string) (drained bool, reason string) {
-	data, err := os.ReadFile(filepath.Join(state, drainFile))
+	data, err := os.ReadFile(DrainFile(state))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, ""
 	}

@@ -14,7 +14,7 @@ const settleTime = 2 * time.Second
 // mere passing of time is no news, and neither are the small changes of a large cluster.
 func (r *Report) IsNews(sent *Report) bool {
 	switch {
-	case r.IsIdleUnknown != sent.IsIdleUnknown, !slices.Equal(r.Blocked, sent.Blocked):
+	case r.IsIdleUnknown != sent.IsIdleUnknown, r.IsResting != sent.IsResting, !slices.Equal(r.Blocked, sent.Blocked):
 		return true
 	case differsMuch(r.Idle, sent.Idle), differsMuch(r.Turnover, sent.Turnover):
 		return true

@@ -46,7 +46,7 @@ type Nodes struct {
 	AreWhole bool      // each job takes whole nodes
 }
 
-// Report is the outlook at one moment. The caller fills in Partition and Cores.
+// Report is the outlook at one moment. The caller fills in Partition, Cores and IsResting.
 type Report struct {
 	siteapi.BatchQueue
 	Next       map[siteapi.AttemptRef]bool // has all waiting jobs; the value is AttemptInfo.IsNext
