@@ -21,6 +21,8 @@ type sitePlan struct {
 	taken  int // cores that other people use all the time
 	turns  turns
 	isSlow bool // see delayFilter
+
+	settings []string // further ones of slurm-up
 }
 
 // sleepDefinition needs the value of run.pack.
@@ -112,7 +114,7 @@ func (t *trial) startCoordinator() (err error) {
 }
 
 func (t *trial) startSite(ctx context.Context, plan sitePlan) error {
-	settings := []string{"ACCT=0", "OMIT=JobAcctGatherFrequency"}
+	settings := append([]string{"ACCT=0", "OMIT=JobAcctGatherFrequency"}, plan.settings...)
 	if plan.isSlow {
 		settings = append(settings, "FILTER="+delayFilter)
 	}
