@@ -47,7 +47,8 @@ func (a *Agent) watchOwnFiles(ctx context.Context) {
 		_ = retry.Sleep(ctx, saveTime) // WatchFiles ends next
 		a.rest.Stir()
 	}
-	err := rest.WatchFiles(ctx, stir, a.cfg.Policy, a.policy.pinsFile.path, a.cfg.trialFile(), status.DrainFile(a.cfg.State))
+	files := []string{a.cfg.Policy, a.policy.pinsFile.path, a.cfg.trialFile(), status.DrainFile(a.cfg.State)}
+	err := rest.WatchFiles(ctx, stir, files...)
 	if err != nil {
 		a.logger.Info("without jobs, the agent notices a changed policy only after "+restingGap.String(), "error", err)
 	}

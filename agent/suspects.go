@@ -40,7 +40,11 @@ func (a *Agent) watchSuspects(ctx context.Context) {
 	}
 	saved, _ := os.ReadFile(a.suspectsFile()) // openSuspects has logged the error
 	for {
-		a.rest.AwaitEnd(ctx, restingGap)
+		if len(a.suspectedNodes()) > 0 { // the owner can resume them
+			a.rest.AwaitEnd(ctx, restingGap)
+		} else {
+			a.rest.AwaitEnd(ctx, longRestingGap)
+		}
 		select {
 		case <-ctx.Done():
 			return

@@ -104,7 +104,7 @@ func (a *Agent) watchWorkFolder() (wait func()) {
 
 // reportWorkProblems logs a problem of the work folder and its end, and makes it the reason of the jobs that are here.
 func (a *Agent) reportWorkProblems(ctx context.Context) {
-	for before := ""; a.rest.Sleep(ctx, time.Second, restingGap) == nil; {
+	for before := ""; a.rest.Sleep(ctx, time.Second, longRestingGap) == nil; {
 		problem := a.workProblem()
 		switch {
 		case problem == before && problem == "":

@@ -192,7 +192,7 @@ func (t *Tracker) redirectWaiting(ctx context.Context) {
 				t.noteRedirect(r, system.Redirect(ctx, r.spec, r.refs))
 			}
 		}
-		awaitWake(ctx, t.redirectWanted, t.cfg.QueryGap)
+		t.awaitWork(ctx, t.redirectWanted, t.cfg.QueryGap)
 	}
 }
 

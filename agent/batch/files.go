@@ -29,7 +29,7 @@ func (t *Tracker) watchFiles(ctx context.Context) {
 	reader := newsReader{folder: filepath.Join(t.cfg.Work, newsFolder)}
 	for retry.Sleep(ctx, lookGap) == nil {
 		if len(t.all(func(j *Job) bool { return !j.verdict.Record.Ended })) == 0 {
-			awaitWake(ctx, t.filesWanted, time.Minute)
+			t.awaitWork(ctx, t.filesWanted, time.Minute)
 			continue
 		}
 		var news map[string]bool

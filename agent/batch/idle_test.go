@@ -62,7 +62,7 @@ func TestRestingTrackerLeavesTheSystemAlone(t *testing.T) {
 		}
 		capacities, idles = w.system.count("capacity")-capacities, w.system.count("idle")-idles
 		if capacities != 2 || idles != 0 {
-			w.Errorf("in 2.5 hours of rest: got %d queries of the capacity and %d of nodes, want 2 and 0", capacities, idles)
+			w.Errorf("in 2.5 h of rest: got %d queries of capacity and %d of nodes, want 2 and 0", capacities, idles)
 		}
 
 		resting.Set(false)

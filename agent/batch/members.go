@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"consort/shared/failpoint"
-	"consort/shared/retry"
 )
 
 // A code can create any number of valid index files, of arrays that do not exist. These limits bound their cost.
@@ -138,7 +137,7 @@ func (t *Tracker) possibleRefs(jobs []Ref) map[Ref]Ref {
 
 // sweepArrays removes the folder of each array after the folders of all its members.
 func (t *Tracker) sweepArrays(ctx context.Context) {
-	for retry.Sleep(ctx, sweepGap) == nil {
+	for t.cfg.Rest.Sleep(ctx, sweepGap, time.Hour) == nil {
 		t.mu.Lock()
 		arrays := maps.Clone(t.arrays)
 		t.mu.Unlock()

@@ -105,7 +105,7 @@ func (t *Tracker) watchPacks(ctx context.Context) {
 		packs := slices.Collect(maps.Values(t.packs))
 		t.mu.Unlock()
 		if len(packs) == 0 {
-			awaitWake(ctx, t.packsWanted, time.Minute)
+			t.awaitWork(ctx, t.packsWanted, time.Minute)
 			continue
 		}
 

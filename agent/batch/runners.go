@@ -159,7 +159,7 @@ func (t *Tracker) sendRunners(ctx context.Context) {
 		i := slices.IndexFunc(packs, func(p *pack) bool { return t.missingRunners(p) > 0 })
 		if i < 0 {
 			t.mu.Unlock()
-			awaitWake(ctx, t.runnersWanted, time.Minute)
+			t.awaitWork(ctx, t.runnersWanted, time.Minute)
 			continue
 		}
 		p, plan, n := packs[i], packs[i].plan, t.missingRunners(packs[i])

@@ -127,7 +127,7 @@ func (t *Tracker) sendSubmits(ctx context.Context) {
 		next, isArray, left := t.nextSubmits()
 		if len(next) == 0 {
 			pause = 0
-			awaitWake(ctx, t.submitWanted, left)
+			t.awaitWork(ctx, t.submitWanted, left)
 			continue
 		}
 		t.submitAll(ctx, next, isArray, &calls)

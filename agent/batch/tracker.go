@@ -192,3 +192,17 @@ func (t *Tracker) all(condition func(*Job) bool) []*Job {
 	}
 	return found
 }
+
+// awaitWork is awaitWake without a limit while the agent rests.
+func (t *Tracker) awaitWork(ctx context.Context, wanted chan struct{}, limit time.Duration) {
+	event := t.cfg.Rest.NextEvent()
+	if event == nil {
+		awaitWake(ctx, wanted, limit)
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-wanted:
+	case <-event:
+	}
+}

@@ -83,18 +83,27 @@ func (s *State) Sleep(ctx context.Context, usual, atRest time.Duration) error {
 	return retry.Sleep(ctx, usual-time.Since(begun))
 }
 
+// NextEvent returns a channel that is closed at the end of the rest, or by Stir. It is nil if the agent does not rest.
+func (s *State) NextEvent() <-chan struct{} {
+	isResting, _, changed := s.read()
+	if !isResting {
+		return nil
+	}
+	return changed
+}
+
 // AwaitEnd waits while the agent rests, at most for a time, or until ctx ends.
 func (s *State) AwaitEnd(ctx context.Context, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for ctx.Err() == nil {
-		isResting, _, changed := s.read()
-		if !isResting {
+		event := s.NextEvent()
+		if event == nil {
 			return
 		}
 		select {
 		case <-ctx.Done():
-		case <-changed:
+		case <-event:
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 // This file tells the agent of a personal site whether to expect jobs. Otherwise the agent rests.
 
-// ownerNewsDelay is how long a poll is held after that expectation has changed. An answer ends the site's offer, so the scheduler
-// would place the new job without this site.
+// ownerNewsDelay is how long a poll is held after that expectation has changed. An answer ends the site's offer,
+// so the scheduler would place the new job without this site.
 const ownerNewsDelay = 500 * time.Millisecond
 
 // askedOwner returns the owner of a site whose agent asks whether the owner has waiting jobs, or "".

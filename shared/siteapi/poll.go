@@ -249,8 +249,8 @@ type PollResponse struct {
 	// Downtime is the start of the site's next planned downtime, or of the current one. Jobs with checkpoints stop
 	// before it.
 	Downtime time.Time `json:"downtime,omitzero"`
-	// OwnerWaits says whether the owner of a personal site has jobs that have not started, at any site or at none. If not,
-	// an agent without attempts rests. It answers PollRequest.OwnerWaits. Older coordinators send none.
+	// OwnerWaits says whether the owner of a personal site has jobs that have not started, at any site or at none.
+	// If not, an agent without attempts rests. Older coordinators send none, and older agents get none.
 	OwnerWaits *bool `json:"ownerWaits,omitempty"`
 	// Questions are those of the owner of a personal site. They are repeated until FilesPath gets their answers.
 	Questions []FileQuestion `json:"questions,omitempty"`
