@@ -184,6 +184,11 @@ func (t *trial) connect(ctx context.Context, name string, c slurmCluster) error 
 		return err
 	}
 
+	profile := "PATH=" + filepath.Join(c.state, "bin") + ":$PATH\n" // has Slurm's commands if slurm-up got a SUITE
+	if err := os.WriteFile(filepath.Join(home, ".profile"), []byte(profile), 0o600); err != nil {
+		return err
+	}
+
 	variables := []string{c.variable(), "HOME=" + home, "CONSORT_SITE_TOKEN=" + invitation.Token}
 	t.stops = append(t.stops, func() error {
 		_, err := commandOutput(context.WithoutCancel(ctx), home, variables, program, "personal", "stop")

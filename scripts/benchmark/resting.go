@@ -17,12 +17,14 @@ import (
 )
 
 // slurmCommand matches the start of one of Slurm's commands in the output of strace.
-var slurmCommand = regexp.MustCompile(`execve\("[^"]*/(sinfo|scontrol|squeue|sacct|sacctmgr|sstat|scrontab|sbatch|scancel)"`)
+var slurmCommand = regexp.MustCompile(
+	`execve\("[^"]*/(sinfo|scontrol|squeue|sacct|sacctmgr|sstat|scrontab|sbatch|scancel)"`)
 
 // measureRestingAgent measures what a personal agent costs the centre after its last job has ended.
 func measureRestingAgent(ctx context.Context, b *bench) (err error) {
 	t := &trial{bench: b, work: work{rows: 1}, isPersonal: true}
-	t.sites = []sitePlan{{name: "own", cores: 4, settings: []string{"EXTRA=SlurmctldParameters=rl_enable"}}}
+	settings := []string{"SUITE=trixie", "EXTRA=SlurmctldParameters=rl_enable"} // Slurm 24.11
+	t.sites = []sitePlan{{name: "own", cores: 4, settings: settings}}
 	defer func() { err = errors.Join(err, t.tearDown()) }()
 	if err := t.setUp(ctx); err != nil {
 		return err
@@ -42,20 +44,22 @@ func measureRestingAgent(ctx context.Context, b *bench) (err error) {
 	}
 
 	// Tracing stops the agent at each call, so the wake-ups are counted before.
+	period := choose(b.quick, time.Minute, 5*time.Minute)
 	before := countWakeUps(pid)
-	if err := retry.Sleep(ctx, time.Minute); err != nil {
+	if err := retry.Sleep(ctx, period); err != nil {
 		return err
 	}
-	wakeUps := float64(countWakeUps(pid)-before) / time.Minute.Seconds()
+	wakeUps := float64(countWakeUps(pid)-before) / period.Seconds()
 
-	period := choose(b.quick, time.Minute, 5*time.Minute)
 	calls, err := traceCalls(ctx, pid, period, filepath.Join(t.dir, "calls"))
 	if err != nil {
 		return err
 	}
+	fileCalls := float64(countFileCalls(calls, home)) / period.Minutes()
 	commands := len(slurmCommand.FindAllString(calls, -1))
-	b.table.addFigure(fmt.Sprintf("personal agent without jobs: Slurm commands in %v min", period.Minutes()), count(commands))
-	b.table.addFigure("its file calls a minute", fmt.Sprintf("%.0f", float64(countFileCalls(calls, home))/period.Minutes()))
+	figure := fmt.Sprintf("personal agent without jobs: Slurm commands in %v min", period.Minutes())
+	b.table.addFigure(figure, count(commands))
+	b.table.addFigure("its file calls a minute", fmt.Sprintf("%.0f", fileCalls))
 	b.table.addFigure("its wake-ups a second", fmt.Sprintf("%.1f", wakeUps))
 
 	next, err := t.timeJob(ctx)
