@@ -123,7 +123,8 @@ var agentLayers = [][]string{
 	{"agent/batch"},
 	{"agent/client", "agent/staging"},
 	{"agent/jobfile", "agent/transfer", "agent/policy", "agent/audit", "agent/status", "agent/unpack",
-		"agent/partrecord", "agent/journal/wal", "agent/batch/outlook", "agent/attempt/cause", "agent/attempt/sharing"},
+		"agent/partrecord", "agent/journal/wal", "agent/batch/outlook", "agent/attempt/cause", "agent/attempt/sharing",
+		"agent/rest"},
 }
 
 // clientLayers are the packages of the command line from top to bottom.
