@@ -330,7 +330,8 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains, Addresses: s.nodeURLs,
 		FormerLinks: s.formerLinks(), Progress: s.progress,
-		RowIndex: func(sweep, name string) (uint32, error) { return s.sweeps.RowIndex(sweep, name) },
+		SiteLevel: func(site string) int { return s.presence.Status(site).Level },
+		RowIndex:  func(sweep, name string) (uint32, error) { return s.sweeps.RowIndex(sweep, name) },
 		WriteTable: func(ctx context.Context, p auth.Principal, sweep string, to io.Writer) error {
 			return export.WriteInput(ctx, s.sweeps, p, sweep, to) // the sweeps are built later
 		},

@@ -71,6 +71,9 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 		}
 		lease.NeverRan = returns.Count > 0 && returns.Count == ref.Epoch-1
 		s.addCredentials(lease)
+		if err := addForSlurm(v, j, lease); err != nil {
+			return err
+		}
 		if err := s.checkRaisedMemory(j, a, spec); err != nil {
 			return err
 		}

@@ -117,7 +117,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 // hasNews reports whether the answer contains anything that the agent is not doing already.
 func hasNews(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
 	orders := len(answer.Forget) + len(answer.Repeat) + len(answer.Recall) + len(answer.Move)
-	if len(answer.Leases)+orders+len(answer.Questions)+len(answer.JobQuestions) > 0 {
+	if len(answer.Leases)+orders+len(answer.Questions)+len(answer.JobQuestions) > 0 || hasNewOrders(answer, r) {
 		return true
 	}
 	listed := listedAttempts(r)
@@ -157,6 +157,10 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 	open := s.cfg.State.OpenAttempts(site)
 	recalled, err := s.recalledJobs(open, listed)
 	if err != nil {
+		return nil, err
+	}
+
+	if answer.Arrays, err = s.arrayOrders(site, r, open, listed); err != nil {
 		return nil, err
 	}
 

@@ -48,6 +48,7 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 func (s *Service) Return(ctx context.Context, a Attempt, r siteapi.ReturnRequest) (siteapi.Answer, error) {
 	c := returnLease(a, r.Reason, false)
 	c.Moved = r.Moved && s.cfg.State.Level() >= command.LevelFourthRelease
+	c.ArrayRefused = r.ArrayRefused && s.cfg.State.Level() >= command.LevelFifthRelease
 
 	failpoint.Here("coordinator-before-return-commit")
 	answer, err := s.propose(ctx, a, c)

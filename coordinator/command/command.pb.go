@@ -3820,10 +3820,11 @@ type ResolveJob struct {
 	Inputs        []*Input               `protobuf:"bytes,3,rep,name=inputs,proto3" json:"inputs,omitempty"`                               // all of them
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                               // why it still waits
 	Failure       string                 `protobuf:"bytes,5,opt,name=failure,proto3" json:"failure,omitempty"`
-	FailedBy      string                 `protobuf:"bytes,6,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // as in CreateJob
-	ReuseOf       string                 `protobuf:"bytes,7,opt,name=reuse_of,json=reuseOf,proto3" json:"reuse_of,omitempty"`    // as in CreateJob
-	ReadUs        int64                  `protobuf:"varint,8,opt,name=read_us,json=readUs,proto3" json:"read_us,omitempty"`      // time of the last command that the leader had seen when it decided
-	After         *After                 `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`                     // the job keeps waiting, with these dependencies
+	FailedBy      string                 `protobuf:"bytes,6,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`              // as in CreateJob
+	ReuseOf       string                 `protobuf:"bytes,7,opt,name=reuse_of,json=reuseOf,proto3" json:"reuse_of,omitempty"`                 // as in CreateJob
+	ReadUs        int64                  `protobuf:"varint,8,opt,name=read_us,json=readUs,proto3" json:"read_us,omitempty"`                   // time of the last command that the leader had seen when it decided
+	After         *After                 `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`                                  // the job keeps waiting, with these dependencies
+	LeftToSlurm   *After                 `protobuf:"bytes,900,opt,name=left_to_slurm,json=leftToSlurm,proto3" json:"left_to_slurm,omitempty"` // the job joins the queue, and Slurm waits for these dependencies
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3917,6 +3918,13 @@ func (x *ResolveJob) GetReadUs() int64 {
 func (x *ResolveJob) GetAfter() *After {
 	if x != nil {
 		return x.After
+	}
+	return nil
+}
+
+func (x *ResolveJob) GetLeftToSlurm() *After {
+	if x != nil {
+		return x.LeftToSlurm
 	}
 	return nil
 }
@@ -4704,6 +4712,7 @@ type CreateJob struct {
 	Portals             []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                                // origins of the portals whose tokens have asked for it
 	Sources             string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                                // of a script: a StoreSources.sha256, or empty
 	After               *After                 `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`
+	ForSlurm            bool                   `protobuf:"varint,900,opt,name=for_slurm,json=forSlurm,proto3" json:"for_slurm,omitempty"` // as in the record; a row follows its sweep instead
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -4960,6 +4969,13 @@ func (x *CreateJob) GetAfter() *After {
 		return x.After
 	}
 	return nil
+}
+
+func (x *CreateJob) GetForSlurm() bool {
+	if x != nil {
+		return x.ForSlurm
+	}
+	return false
 }
 
 // After is what must have happened to other jobs before a job starts. The job gets no files from them.
@@ -5858,7 +5874,8 @@ type ReturnLease struct {
 	Site          string                 `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // for the user
 	Hold          bool                   `protobuf:"varint,5,opt,name=hold,proto3" json:"hold,omitempty"`
-	Moved         bool                   `protobuf:"varint,840,opt,name=moved,proto3" json:"moved,omitempty"` // it was recalled because another site can start the job
+	Moved         bool                   `protobuf:"varint,840,opt,name=moved,proto3" json:"moved,omitempty"`                                   // it was recalled because another site can start the job
+	ArrayRefused  bool                   `protobuf:"varint,900,opt,name=array_refused,json=arrayRefused,proto3" json:"array_refused,omitempty"` // its sweep is no Slurm array any more
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5931,6 +5948,13 @@ func (x *ReturnLease) GetHold() bool {
 func (x *ReturnLease) GetMoved() bool {
 	if x != nil {
 		return x.Moved
+	}
+	return false
+}
+
+func (x *ReturnLease) GetArrayRefused() bool {
+	if x != nil {
+		return x.ArrayRefused
 	}
 	return false
 }
@@ -10951,6 +10975,7 @@ type SaveSweep struct {
 	Limits           *SweepLimits           `protobuf:"bytes,660,opt,name=limits,proto3" json:"limits,omitempty"`
 	Revision         *uint64                `protobuf:"varint,661,opt,name=revision,proto3,oneof" json:"revision,omitempty"`                          // as in ResetRows
 	OtherVersions    bool                   `protobuf:"varint,662,opt,name=other_versions,json=otherVersions,proto3" json:"other_versions,omitempty"` // for lists: rows keep jobs of other versions
+	SlurmArray       bool                   `protobuf:"varint,900,opt,name=slurm_array,json=slurmArray,proto3" json:"slurm_array,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -11111,6 +11136,13 @@ func (x *SaveSweep) GetOtherVersions() bool {
 	return false
 }
 
+func (x *SaveSweep) GetSlurmArray() bool {
+	if x != nil {
+		return x.SlurmArray
+	}
+	return false
+}
+
 // ChangeSweep changes a sweep as a whole. PassSweep and ResetRows then change its jobs and rows.
 type ChangeSweep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11122,7 +11154,8 @@ type ChangeSweep struct {
 	Problem       *string                `protobuf:"bytes,6,opt,name=problem,proto3,oneof" json:"problem,omitempty"`                                   // why rows get no jobs at present
 	ExpireUs      int64                  `protobuf:"varint,7,opt,name=expire_us,json=expireUs,proto3" json:"expire_us,omitempty"`                      // a time that has passed: release its files if they are due by then
 	Limits        *SweepLimits           `protobuf:"bytes,660,opt,name=limits,proto3" json:"limits,omitempty"`
-	Paused        *bool                  `protobuf:"varint,661,opt,name=paused,proto3,oneof" json:"paused,omitempty"` // false also ends a stop after failures
+	Paused        *bool                  `protobuf:"varint,661,opt,name=paused,proto3,oneof" json:"paused,omitempty"`                            // false also ends a stop after failures
+	NoSlurmArray  string                 `protobuf:"bytes,900,opt,name=no_slurm_array,json=noSlurmArray,proto3" json:"no_slurm_array,omitempty"` // why it is no Slurm array any more
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11218,6 +11251,13 @@ func (x *ChangeSweep) GetPaused() bool {
 		return *x.Paused
 	}
 	return false
+}
+
+func (x *ChangeSweep) GetNoSlurmArray() string {
+	if x != nil {
+		return x.NoSlurmArray
+	}
+	return ""
 }
 
 // SweepLimits changes the limits that it has. 0 is no limit.
@@ -13090,7 +13130,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vrow_changes\x18\x94\x05 \x01(\x04B\x04\x80\xb5\x18\fR\n" +
 	"rowChanges\x12$\n" +
 	"\n" +
-	"table_rows\x18\x95\x05 \x01(\rB\x04\x80\xb5\x18\fR\ttableRows\"\xad\x02\n" +
+	"table_rows\x18\x95\x05 \x01(\rB\x04\x80\xb5\x18\fR\ttableRows\"\xf3\x02\n" +
 	"\n" +
 	"ResolveJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
@@ -13101,7 +13141,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\tfailed_by\x18\x06 \x01(\tR\bfailedBy\x12\x19\n" +
 	"\breuse_of\x18\a \x01(\tR\areuseOf\x12\x17\n" +
 	"\aread_us\x18\b \x01(\x03R\x06readUs\x126\n" +
-	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\rR\x05after\"{\n" +
+	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\rR\x05after\x12D\n" +
+	"\rleft_to_slurm\x18\x84\a \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\x0eR\vleftToSlurm\"{\n" +
 	"\n" +
 	"GatherRows\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
@@ -13165,7 +13206,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\x95\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xb9\n" +
 	"\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
@@ -13207,7 +13248,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"moreMemory\x88\x01\x01\x12\x1f\n" +
 	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportals\x12\x1f\n" +
 	"\asources\x18\xdc\x06 \x01(\tB\x04\x80\xb5\x18\rR\asources\x126\n" +
-	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\rR\x05afterB\x0e\n" +
+	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterB\x04\x80\xb5\x18\rR\x05after\x12\"\n" +
+	"\tfor_slurm\x18\x84\a \x01(\bB\x04\x80\xb5\x18\x0eR\bforSlurmB\x0e\n" +
 	"\f_more_memory\"}\n" +
 	"\x05After\x125\n" +
 	"\x03all\x18\x01 \x03(\v2#.consort.command.v1.After.ConditionR\x03all\x1a=\n" +
@@ -13287,14 +13329,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06remove\x18\x06 \x01(\bR\x06remove\"/\n" +
 	"\x05Lease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\x92\x01\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xbe\x01\n" +
 	"\vReturnLease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04hold\x18\x05 \x01(\bR\x04hold\x12\x1b\n" +
-	"\x05moved\x18\xc8\x06 \x01(\bB\x04\x80\xb5\x18\rR\x05moved\"\xa2\x01\n" +
+	"\x05moved\x18\xc8\x06 \x01(\bB\x04\x80\xb5\x18\rR\x05moved\x12*\n" +
+	"\rarray_refused\x18\x84\a \x01(\bB\x04\x80\xb5\x18\x0eR\farrayRefused\"\xa2\x01\n" +
 	"\x05Usage\x12\x1f\n" +
 	"\vcpu_seconds\x18\x01 \x01(\x01R\n" +
 	"cpuSeconds\x12!\n" +
@@ -13760,7 +13803,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12.\n" +
-	"\x05files\x18\x04 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x8b\x05\n" +
+	"\x05files\x18\x04 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xb3\x05\n" +
 	"\tSaveSweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -13784,9 +13827,11 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0edestruction_us\x18\x0f \x01(\x03H\x00R\rdestructionUs\x88\x01\x01\x12>\n" +
 	"\x06limits\x18\x94\x05 \x01(\v2\x1f.consort.command.v1.SweepLimitsB\x04\x80\xb5\x18\fR\x06limits\x12&\n" +
 	"\brevision\x18\x95\x05 \x01(\x04B\x04\x80\xb5\x18\fH\x01R\brevision\x88\x01\x01\x12,\n" +
-	"\x0eother_versions\x18\x96\x05 \x01(\bB\x04\x80\xb5\x18\fR\rotherVersionsB\x11\n" +
+	"\x0eother_versions\x18\x96\x05 \x01(\bB\x04\x80\xb5\x18\fR\rotherVersions\x12&\n" +
+	"\vslurm_array\x18\x84\a \x01(\bB\x04\x80\xb5\x18\x0eR\n" +
+	"slurmArrayB\x11\n" +
 	"\x0f_destruction_usB\v\n" +
-	"\t_revision\"\xf5\x02\n" +
+	"\t_revision\"\xa2\x03\n" +
 	"\vChangeSweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05abort\x18\x02 \x01(\bR\x05abort\x12\x16\n" +
@@ -13796,7 +13841,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\aproblem\x18\x06 \x01(\tH\x01R\aproblem\x88\x01\x01\x12\x1b\n" +
 	"\texpire_us\x18\a \x01(\x03R\bexpireUs\x12>\n" +
 	"\x06limits\x18\x94\x05 \x01(\v2\x1f.consort.command.v1.SweepLimitsB\x04\x80\xb5\x18\fR\x06limits\x12\"\n" +
-	"\x06paused\x18\x95\x05 \x01(\bB\x04\x80\xb5\x18\fH\x02R\x06paused\x88\x01\x01B\x11\n" +
+	"\x06paused\x18\x95\x05 \x01(\bB\x04\x80\xb5\x18\fH\x02R\x06paused\x88\x01\x01\x12+\n" +
+	"\x0eno_slurm_array\x18\x84\a \x01(\tB\x04\x80\xb5\x18\x0eR\fnoSlurmArrayB\x11\n" +
 	"\x0f_destruction_usB\n" +
 	"\n" +
 	"\b_problemB\t\n" +
@@ -14200,95 +14246,96 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	31,  // 103: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
 	30,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
 	44,  // 105: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
-	30,  // 106: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	70,  // 107: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	29,  // 108: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	39,  // 109: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	29,  // 110: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	30,  // 111: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	36,  // 112: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	38,  // 113: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	42,  // 114: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	131, // 115: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	44,  // 116: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
-	146, // 117: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
-	29,  // 118: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	30,  // 119: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	36,  // 120: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	42,  // 121: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	44,  // 122: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
-	56,  // 123: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	53,  // 124: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	58,  // 125: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	59,  // 126: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	60,  // 127: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	62,  // 128: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	63,  // 129: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	68,  // 130: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	66,  // 131: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
-	65,  // 132: consort.command.v1.Facts.secrets:type_name -> consort.command.v1.SecretSearch
-	70,  // 133: consort.command.v1.SecretSearch.logs:type_name -> consort.command.v1.File
-	67,  // 134: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
-	64,  // 135: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	4,   // 136: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
-	70,  // 137: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	73,  // 138: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	5,   // 139: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	70,  // 140: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	79,  // 141: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	64,  // 142: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	61,  // 143: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	64,  // 144: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 145: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	79,  // 146: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	77,  // 147: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	37,  // 148: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	79,  // 149: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	78,  // 150: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	79,  // 151: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
-	72,  // 152: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	120, // 153: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	64,  // 154: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 155: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	79,  // 156: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	85,  // 157: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	43,  // 158: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	96,  // 159: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	96,  // 160: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	6,   // 161: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	112, // 162: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	6,   // 163: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	7,   // 164: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	70,  // 165: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	70,  // 166: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	70,  // 167: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	29,  // 168: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	127, // 169: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	115, // 170: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	127, // 171: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	147, // 172: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	43,  // 173: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	148, // 174: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	133, // 175: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	43,  // 176: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	59,  // 177: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	72,  // 178: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	134, // 179: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	70,  // 180: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	134, // 181: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	8,   // 182: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	138, // 183: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	100, // 184: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	70,  // 185: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	149, // 186: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	45,  // 187: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	150, // 188: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	151, // 189: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	190, // [190:190] is the sub-list for method output_type
-	190, // [190:190] is the sub-list for method input_type
-	190, // [190:190] is the sub-list for extension type_name
-	188, // [188:190] is the sub-list for extension extendee
-	0,   // [0:188] is the sub-list for field type_name
+	44,  // 106: consort.command.v1.ResolveJob.left_to_slurm:type_name -> consort.command.v1.After
+	30,  // 107: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	70,  // 108: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	29,  // 109: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	39,  // 110: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	29,  // 111: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	30,  // 112: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	36,  // 113: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	38,  // 114: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	42,  // 115: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	131, // 116: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	44,  // 117: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
+	146, // 118: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
+	29,  // 119: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	30,  // 120: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	36,  // 121: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	42,  // 122: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	44,  // 123: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
+	56,  // 124: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	53,  // 125: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	58,  // 126: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	59,  // 127: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	60,  // 128: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	62,  // 129: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	63,  // 130: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	68,  // 131: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	66,  // 132: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	65,  // 133: consort.command.v1.Facts.secrets:type_name -> consort.command.v1.SecretSearch
+	70,  // 134: consort.command.v1.SecretSearch.logs:type_name -> consort.command.v1.File
+	67,  // 135: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	64,  // 136: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	4,   // 137: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
+	70,  // 138: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	73,  // 139: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	5,   // 140: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	70,  // 141: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	79,  // 142: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	64,  // 143: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	61,  // 144: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	64,  // 145: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 146: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 147: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 148: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	37,  // 149: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	79,  // 150: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	78,  // 151: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	79,  // 152: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
+	72,  // 153: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	120, // 154: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	64,  // 155: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 156: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 157: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	85,  // 158: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	43,  // 159: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	96,  // 160: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	96,  // 161: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	6,   // 162: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	112, // 163: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	6,   // 164: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	7,   // 165: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	70,  // 166: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	70,  // 167: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	70,  // 168: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	29,  // 169: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	127, // 170: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	115, // 171: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	127, // 172: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	147, // 173: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	43,  // 174: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	148, // 175: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	133, // 176: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	43,  // 177: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	59,  // 178: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	72,  // 179: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	134, // 180: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	70,  // 181: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	134, // 182: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	8,   // 183: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	138, // 184: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	100, // 185: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	70,  // 186: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	149, // 187: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	45,  // 188: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	150, // 189: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	151, // 190: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	191, // [191:191] is the sub-list for method output_type
+	191, // [191:191] is the sub-list for method input_type
+	191, // [191:191] is the sub-list for extension type_name
+	189, // [189:191] is the sub-list for extension extendee
+	0,   // [0:189] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }

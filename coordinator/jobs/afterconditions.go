@@ -44,6 +44,7 @@ func (s *Service) addDependencies(v *state.View, p auth.Principal, after *comman
 		}
 		if c.pending {
 			pending = append(pending, c)
+			o.awaited = append(o.awaited, &command.After_Condition{Any: c.open})
 			o.polled = o.polled || c.polled
 		}
 	}
@@ -74,6 +75,7 @@ func (s *Service) conditionOfAny(v *state.View, p auth.Principal, alternatives [
 			failed = c
 		case c.pending:
 			awaited = append(awaited, c.awaited)
+			waiting.open = append(waiting.open, d)
 			waiting.polled = waiting.polled || c.polled
 			waiting.advice = cmp.Or(waiting.advice, c.advice)
 		default:

@@ -26,6 +26,7 @@ func (j *Job) Asked() userapi.Job {
 		view.Sources = j.Spec.Sources
 	}
 	view.LeftToSlurm = j.Definition.IsLeftToSlurm()
+	view.SlurmKeepsQueue = j.ForSlurm && !j.Waiting
 	j.showSettings(&view)
 	return view
 }

@@ -26,8 +26,9 @@ type condition struct {
 	advice   string // if it is pending until somebody acts
 
 	// These are for a dependency that is pending.
-	awaited string // such as "job X to complete"
-	polled  bool   // Chains gets no event when that happens
+	awaited string                // such as "job X to complete"
+	polled  bool                  // Chains gets no event when that happens
+	open    []*command.Dependency // the alternatives that can still come true
 }
 
 // outlook is the condition of all inputs of a job.
@@ -36,6 +37,9 @@ type outlook struct {
 	inputs []*command.Input // with the newest jobs in place of replaced ones
 	after  *command.After   // likewise
 	reason string           // if it is pending
+
+	awaited     []*command.After_Condition // the dependencies that are pending
+	leftToSlurm *command.After             // see leaveToSlurm
 }
 
 // outlookOf returns the outlook of a job with its dependencies and some inputs. One failure decides it.

@@ -221,6 +221,7 @@ func (s *Service) prepare(
 		After:               checked.after,
 	}
 	setSettings(body, r.Values)
+	body.ForSlurm = r.Row == "" && s.WhyNotForSlurm(d) == ""
 	body.IgnoredFields = listIgnored(r.Ignored)
 	body.ReuseLater = r.Reuse && (body.After != nil || slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited))
 	if s.cfg.State.Level() >= command.LevelSecondRelease {

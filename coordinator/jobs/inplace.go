@@ -31,7 +31,7 @@ func (s *Service) checkFirstInPlace(ctx context.Context, d *definition.Definitio
 			if err != nil {
 				return err
 			}
-			if j.Epoch > 0 || !uws.Phase(j.Phase).Final() {
+			if j.Site != "" || !uws.Phase(j.Phase).Final() {
 				return errRunsOnce
 			}
 		}

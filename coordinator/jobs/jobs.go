@@ -83,6 +83,8 @@ type Config struct {
 	MaxWaiters int
 	// WriteTable writes the table of a sweep as ECSV, as p may read it.
 	WriteTable func(ctx context.Context, p auth.Principal, sweep string, to io.Writer) error
+	// SiteLevel returns sites.Status.Level.
+	SiteLevel func(site string) int
 	// RowIndex finds a row of a sweep by its name. It fails with command.ErrNotFound.
 	RowIndex func(sweep, name string) (uint32, error)
 }

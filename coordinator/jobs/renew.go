@@ -170,7 +170,7 @@ func (s *Service) renewal(f *follower) *command.CreateJob {
 		Label: f.Label, Notify: f.Notify, Priority: f.Priority, ReuseLater: f.ReuseLater, Portals: f.spec.Portals,
 		RunLimitSeconds: f.RunLimitSeconds, MaxRunLimitSeconds: f.MaxRunLimitSeconds,
 		RetentionSeconds: f.RetentionSeconds, MaxRetentionSeconds: f.MaxRetentionSeconds, Sources: f.spec.Sources,
-		After: f.outlook.after,
+		After: f.outlook.after, ForSlurm: f.ForSlurm,
 	}
 	if f.RetentionSeconds == 0 { // its owner chose the time
 		body.DestructionUs = f.DestructionUs

@@ -86,6 +86,9 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 	if f.outlook, err = s.outlookOf(v, f, f.spec.Inputs); err != nil || !f.outlook.pending {
 		return err
 	}
+	if err := s.leaveToSlurm(v, f); err != nil || !f.outlook.pending {
+		return err
+	}
 
 	// Requests are checked too, but two of them at the same time can close a cycle, and so can new rows. Each cycle has
 	// a job that was a draft, or that waits for a sweep or a newer job. Checking all jobs of a chain would be quadratic.
@@ -185,7 +188,7 @@ func (s *Service) start(ctx context.Context, f *follower) error {
 		return err
 	}
 
-	body := &command.ResolveJob{Id: f.Id, ReadVersion: f.Version, ReadUs: f.readUs, Inputs: inputs}
+	body := &command.ResolveJob{Id: f.Id, ReadVersion: f.Version, ReadUs: f.readUs, Inputs: inputs, LeftToSlurm: f.outlook.leftToSlurm}
 	if f.ReuseLater {
 		if reused, err := s.reuseAtStart(ctx, f, body); reused || err != nil {
 			return err

@@ -36,6 +36,7 @@ type Needs struct {
 
 	credentials string      // see Shape
 	spec        *state.Spec // until AddDefinition
+	forSlurm    bool        // as in state.Job
 }
 
 // Code is the code of a job: a version of a definition, with the key that has signed it.
@@ -90,6 +91,7 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		urls:     urlsOf(spec.Inputs),
 		linked:   j.LinkedCredentials,
 		spec:     spec,
+		forSlurm: j.ForSlurm,
 		resources: unique.Make(resources{
 			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(asked.GetFeatures()),
 			shortestPart: asked.GetShortestPartSeconds(),
@@ -115,6 +117,11 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 		r.Demand = siteapi.Resources{}.Demand()
 		r.scratchBytes = 0
 	}
+	level := InputsLevel(d, spec)
+	if n.forSlurm {
+		r.Total = siteapi.Capacity{}
+		level = max(level, definition.LevelFifthRelease)
+	}
 	if len(d.Software) > 1 {
 		var names []string
 		for _, s := range d.Software {
@@ -122,7 +129,7 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 		}
 		r.software = joinLines(names)
 	}
-	if levels := siteapi.FeatureLevels(InputsLevel(d, spec)); levels != nil {
+	if levels := siteapi.FeatureLevels(level); levels != nil {
 		r.features = joinLines(slices.AppendSeq(levels, eachLine(r.features)))
 	}
 	n.resources = unique.Make(r)

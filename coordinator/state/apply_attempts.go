@@ -350,8 +350,12 @@ func (t *tx) returnLease(c *command.ReturnLease) *command.Result {
 	a.Message = usertext.Clip(c.Reason, maxReason)
 	t.endAttempt(after, a, ended)
 	t.queuePurge(after, a)
+	t.takeFromSlurm(after, c)
 	t.saveJob(before, after)
-	t.holdBackAfterAttempt(after)
+	if c.ArrayRefused {
+		t.restoreOrderOfRows(after)
+	}
+	t.holdBackAfterAttempt(t.job(after.Id))
 	return jobResult(after)
 }
 

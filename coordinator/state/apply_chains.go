@@ -111,6 +111,10 @@ func (t *tx) resolveJob(c *command.ResolveJob) *command.Result {
 		return refuseJob(j, command.Result_INVALID, "%.64q is neither a job nor a sweep", c.FailedBy)
 	}
 
+	if refusal := checkAfter(c.LeftToSlurm); refusal != nil {
+		return refusal
+	}
+
 	before, after := j, proto.CloneOf(j)
 	after.SourcesReadUs = c.ReadUs
 	switch {
@@ -151,6 +155,8 @@ func (t *tx) endWaiting(before, after *Job, c *command.ResolveJob) *command.Resu
 		return refusal
 	}
 	after.Waiting, after.Reason = false, ""
+	after.LeftToSlurm = c.LeftToSlurm
+	t.followSweep(after)
 	t.indexInputs(after, spec)
 	if c.ReuseOf != "" {
 		return t.reuseResults(after, spec, c.ReuseOf)

@@ -57,6 +57,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		MaxRunLimitSeconds: c.MaxRunLimitSeconds, MaxRetentionSeconds: c.MaxRetentionSeconds,
 		HasSecrets: hasSecrets(spec), InputWords: inputWords(spec.Inputs), InputBytes: inputBytes(spec.Inputs),
 		Notify: c.Notify, Priority: c.Priority, InputsShared: t.hasSecondRelease(), ReuseLater: c.ReuseLater,
+		ForSlurm: c.ForSlurm,
 	}
 	if c.Failure == "" {
 		j.Awaits = awaitedSources(spec.Inputs, spec.After)

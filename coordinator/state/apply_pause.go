@@ -12,6 +12,9 @@ func (s *Sweep) HasStopped() bool { return s.MaxFailures > 0 && s.NewFailures >=
 // Room returns how many more jobs the pause and the limits of a sweep allow. It is negative if the sweep has too many.
 func (s *Sweep) Room() int64 {
 	limit := int64(MaxRows)
+	if s.SlurmArray { // Slurm holds its rows back
+		return limit
+	}
 	if s.Paused || s.HasStopped() {
 		limit = 0
 	} else if s.Parallel > 0 {
@@ -35,6 +38,9 @@ func (s *Sweep) limit(l *command.SweepLimits) {
 	}
 	if l != nil && l.MaxFailures != nil {
 		s.MaxFailures = *l.MaxFailures
+	}
+	if s.MaxFailures > 0 {
+		s.leaveSlurm("Slurm cannot stop an array after a number of failures")
 	}
 	if s.Room() < 0 {
 		s.restartPass()

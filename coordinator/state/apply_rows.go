@@ -138,6 +138,7 @@ func (t *tx) takePlace(j *Job, c *command.CreateJob, s *Sweep) *command.Result {
 // joinRow makes a new job the current one of a row. The row gets its phase when the job is saved.
 func (t *tx) joinRow(j *Job, s *Sweep, r *SweepRow) {
 	j.Sweep, j.RowIndex, j.Row, j.Notify = s.Id, r.Index, r.Name, ""
+	j.ForSlurm = s.SlurmArray
 	if len(s.Sharing.Readers()) > 0 {
 		j.Sharing = proto.CloneOf(s.Sharing)
 	}

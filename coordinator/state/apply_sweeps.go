@@ -53,6 +53,7 @@ func (t *tx) saveSweep(after *Sweep) {
 	}
 
 	recalls := before != nil && after.HasSurplus() && after.queueLimit() < before.queueLimit()
+	recalls = recalls || changesArray(before, after)
 	t.events = append(t.events, Event{Kind: SweepEvent, Job: after.Id, Owner: after.Owner, Recalls: recalls})
 }
 
@@ -190,6 +191,7 @@ func (t *tx) savePlan(c *command.SaveSweep) *command.Result {
 		t.countRowChange(s)
 	}
 	s.NewFailures, s.OtherVersions = 0, c.OtherVersions
+	s.SlurmArray = s.SlurmArray || c.SlurmArray
 	s.limit(c.Limits)
 	s.Generation, s.Plan, s.Rows, s.Varies = c.Generation, c.Plan, c.Rows, c.Varies
 	s.Definition, s.DefinitionVersion, s.Digest = c.Definition, c.Version, c.Digest
@@ -297,6 +299,9 @@ func (t *tx) changeSweep(c *command.ChangeSweep) *command.Result {
 		if s.Paused = *c.Paused; !s.Paused {
 			s.NewFailures = 0
 		}
+	}
+	if c.NoSlurmArray != "" {
+		s.leaveSlurm(c.NoSlurmArray)
 	}
 	s.limit(c.Limits)
 	if c.Abort && !s.HasEnded() {

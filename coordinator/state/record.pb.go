@@ -519,8 +519,11 @@ type Job struct {
 	PartLogBytes      int64                 `protobuf:"varint,620,opt,name=part_log_bytes,json=partLogBytes,proto3" json:"part_log_bytes,omitempty"`             // of the logs of its parts, for the limit of its owner; from level 12
 	LinkedCredentials []string              `protobuf:"bytes,640,rep,name=linked_credentials,json=linkedCredentials,proto3" json:"linked_credentials,omitempty"` // see FailAttempt; from level 12
 	Key               string                `protobuf:"bytes,690,opt,name=key,proto3" json:"key,omitempty"`                                                      // of its Definition
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// These are from level 14; see apply_slurm.go.
+	ForSlurm      bool           `protobuf:"varint,900,opt,name=for_slurm,json=forSlurm,proto3" json:"for_slurm,omitempty"`
+	LeftToSlurm   *command.After `protobuf:"bytes,901,opt,name=left_to_slurm,json=leftToSlurm,proto3" json:"left_to_slurm,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -1027,6 +1030,20 @@ func (x *Job) GetKey() string {
 		return x.Key
 	}
 	return ""
+}
+
+func (x *Job) GetForSlurm() bool {
+	if x != nil {
+		return x.ForSlurm
+	}
+	return false
+}
+
+func (x *Job) GetLeftToSlurm() *command.After {
+	if x != nil {
+		return x.LeftToSlurm
+	}
+	return nil
 }
 
 // Former is what a job was in the system from which it was imported.
@@ -5106,6 +5123,9 @@ type Sweep struct {
 	Paused        bool   `protobuf:"varint,663,opt,name=paused,proto3" json:"paused,omitempty"`
 	RowChanges    uint64 `protobuf:"varint,664,opt,name=row_changes,json=rowChanges,proto3" json:"row_changes,omitempty"` // grows when a row is added or gets another phase
 	OtherVersions bool   `protobuf:"varint,665,opt,name=other_versions,json=otherVersions,proto3" json:"other_versions,omitempty"`
+	// These are from level 14; see apply_slurm.go.
+	SlurmArray    bool   `protobuf:"varint,900,opt,name=slurm_array,json=slurmArray,proto3" json:"slurm_array,omitempty"`
+	NoSlurmArray  string `protobuf:"bytes,901,opt,name=no_slurm_array,json=noSlurmArray,proto3" json:"no_slurm_array,omitempty"` // why it has ceased to be one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5397,6 +5417,20 @@ func (x *Sweep) GetOtherVersions() bool {
 		return x.OtherVersions
 	}
 	return false
+}
+
+func (x *Sweep) GetSlurmArray() bool {
+	if x != nil {
+		return x.SlurmArray
+	}
+	return false
+}
+
+func (x *Sweep) GetNoSlurmArray() string {
+	if x != nil {
+		return x.NoSlurmArray
+	}
+	return ""
 }
 
 // RowCounts counts the rows of a sweep by their phase. The other rows have no job yet.
@@ -5784,7 +5818,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xa0\x12\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xfe\x12\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5870,7 +5904,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x12ended_from_level12\x18\x88\x04 \x01(\bR\x10endedFromLevel12\x12%\n" +
 	"\x0epart_log_bytes\x18\xec\x04 \x01(\x03R\fpartLogBytes\x12.\n" +
 	"\x12linked_credentials\x18\x80\x05 \x03(\tR\x11linkedCredentials\x12\x11\n" +
-	"\x03key\x18\xb2\x05 \x01(\tR\x03keyJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\x03key\x18\xb2\x05 \x01(\tR\x03key\x12\x1c\n" +
+	"\tfor_slurm\x18\x84\a \x01(\bR\bforSlurm\x12>\n" +
+	"\rleft_to_slurm\x18\x85\a \x01(\v2\x19.consort.command.v1.AfterR\vleftToSlurmJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
@@ -6284,7 +6320,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xfc\t\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xc5\n" +
+	"\n" +
 	"\x05Sweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -6331,7 +6368,10 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06paused\x18\x97\x05 \x01(\bR\x06paused\x12 \n" +
 	"\vrow_changes\x18\x98\x05 \x01(\x04R\n" +
 	"rowChanges\x12&\n" +
-	"\x0eother_versions\x18\x99\x05 \x01(\bR\rotherVersionsB\x11\n" +
+	"\x0eother_versions\x18\x99\x05 \x01(\bR\rotherVersions\x12 \n" +
+	"\vslurm_array\x18\x84\a \x01(\bR\n" +
+	"slurmArray\x12%\n" +
+	"\x0eno_slurm_array\x18\x85\a \x01(\tR\fnoSlurmArrayB\x11\n" +
 	"\x0f_destruction_us\"\xa1\x01\n" +
 	"\tRowCounts\x12\x16\n" +
 	"\x06queued\x18\x01 \x01(\rR\x06queued\x12\x18\n" +
@@ -6443,13 +6483,13 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*command.Comparison)(nil),              // 59: consort.command.v1.Comparison
 	(*command.Checkpoint)(nil),              // 60: consort.command.v1.Checkpoint
 	(*command.RaisedMemory)(nil),            // 61: consort.command.v1.RaisedMemory
-	(*command.Input)(nil),                   // 62: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 63: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 64: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 65: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 66: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 67: consort.command.v1.LogFile
-	(*command.After)(nil),                   // 68: consort.command.v1.After
+	(*command.After)(nil),                   // 62: consort.command.v1.After
+	(*command.Input)(nil),                   // 63: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 64: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 65: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 66: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 67: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 68: consort.command.v1.LogFile
 	(*command.Facts)(nil),                   // 69: consort.command.v1.Facts
 	(*command.Energy)(nil),                  // 70: consort.command.v1.Energy
 	(*command.File)(nil),                    // 71: consort.command.v1.File
@@ -6475,58 +6515,59 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
 	60, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
 	61, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	62, // 9: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	63, // 10: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	62, // 11: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	64, // 12: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	65, // 13: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	14, // 14: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	66, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	62, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	67, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	68, // 18: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
-	62, // 19: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	69, // 20: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	60, // 21: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	61, // 22: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	16, // 23: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	70, // 24: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	71, // 25: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	72, // 26: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	73, // 27: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	74, // 28: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	63, // 29: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	75, // 30: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 31: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	29, // 32: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	70, // 33: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	76, // 34: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	32, // 35: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	32, // 36: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	32, // 37: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	77, // 38: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	78, // 39: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 40: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	40, // 41: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	42, // 42: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	79, // 43: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	80, // 44: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	19, // 45: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	45, // 46: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	81, // 47: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	50, // 48: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	71, // 49: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	53, // 50: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	54, // 51: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	49, // 52: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	61, // 53: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	66, // 54: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	82, // 55: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	62, // 9: consort.state.v1.Job.left_to_slurm:type_name -> consort.command.v1.After
+	63, // 10: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	64, // 11: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	63, // 12: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	65, // 13: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	66, // 14: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	14, // 15: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	67, // 16: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	63, // 17: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	68, // 18: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	62, // 19: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
+	63, // 20: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	69, // 21: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	60, // 22: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	61, // 23: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	16, // 24: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	70, // 25: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	71, // 26: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	72, // 27: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	73, // 28: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	74, // 29: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	64, // 30: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	75, // 31: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 32: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	29, // 33: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
+	70, // 34: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	76, // 35: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	32, // 36: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	32, // 37: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	32, // 38: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	77, // 39: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	78, // 40: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 41: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	40, // 42: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	42, // 43: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	79, // 44: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	80, // 45: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 46: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	45, // 47: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	81, // 48: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	50, // 49: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	71, // 50: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	53, // 51: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	54, // 52: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	49, // 53: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	61, // 54: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	67, // 55: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	82, // 56: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }

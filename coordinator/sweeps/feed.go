@@ -127,14 +127,21 @@ func (f *feeder) step(ctx context.Context, r *state.Sweep) error {
 	if r.Unsettled {
 		return f.settle(ctx, r.Id)
 	}
-	if r.WithoutJob() == 0 || r.Aborting {
+	if r.Aborting {
 		return nil
 	}
+	if err := f.checkArrayFits(ctx, r); err != nil || r.WithoutJob() == 0 {
+		return err
+	}
 	_, room := f.roomOf(r.Owner)
-	room = min(room, r.Room(), maxQueued-int64(r.Counts.GetQueued()))
+	queued := int64(r.Counts.GetQueued())
+	if r.SlurmArray { // its rows leave the scheduler's queue at once
+		queued = 0
+	}
+	room = min(room, r.Room(), maxQueued-queued)
 	if isCached, _ := f.cache.has(r); isCached || r.Plan.GetSize() < largePlan {
 		room = min(room, rowsAtOnce)
-	} else if r.Counts.GetQueued() > maxQueued/2 { // reading a large plan again takes too long for a few rows
+	} else if queued > maxQueued/2 { // reading a large plan again takes too long for a few rows
 		return nil
 	}
 	if room <= 0 {

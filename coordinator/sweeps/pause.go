@@ -80,6 +80,9 @@ func whyHeldBack(r *state.Sweep) string {
 
 // recallNotes says for each site what happens to the rows there that the sweep wants to hold back.
 func (s *Service) recallNotes(r *state.Sweep) ([]string, error) {
+	if r.SlurmArray {
+		return s.holdNotes(r)
+	}
 	if !r.HasSurplus() {
 		return nil, nil
 	}

@@ -28,6 +28,8 @@ type saving struct {
 	secrets    map[string][]string // nil: those of the plan stay
 	limits     userapi.SweepLimits
 	revision   *uint64 // that the sweep must still have; the leader must not undo an abort
+
+	isSlurmArray bool // it becomes one
 }
 
 // save makes a plan the current one, takes outdated jobs out of their rows, and puts the sweep into change.
@@ -96,7 +98,7 @@ func (n *saving) command(id, owner string) (*command.SaveSweep, error) {
 		Sources:          slices.Sorted(maps.Keys(n.plan.countSourceRows())),
 		RetentionSeconds: int64(d.Retention.Default.Std().Seconds()),
 		Limits:           limitsOf(n.limits), Revision: n.revision, OtherVersions: n.otherVersions() > 0,
-		Varies: usertext.Clip(strings.Join(n.plan.Columns, ", "), 200),
+		Varies: usertext.Clip(strings.Join(n.plan.Columns, ", "), 200), SlurmArray: n.isSlurmArray,
 	}
 	if len(body.Sources) > state.MaxSources {
 		return nil, fmt.Errorf("%w: a sweep can take inputs from at most %d other sweeps", command.ErrTooLarge, state.MaxSources)

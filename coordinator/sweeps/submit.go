@@ -140,6 +140,9 @@ func (s *Service) submit(
 		return nil, err
 	}
 	change := &m.change
+	if err := s.chooseArray(p, n, r, change); err != nil {
+		return nil, err
+	}
 	if repeats != nil && m.next.Split != nil {
 		m.next.Split.Notes, n.revision = change.Notes, &repeats.Record.Revision
 	}

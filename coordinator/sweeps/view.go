@@ -31,6 +31,7 @@ func summary(r *state.Sweep) userapi.Sweep {
 		Varies: r.Varies, Phase: string(r.Phase()), Version: r.Version, Reason: cmp.Or(whyHeldBack(r), r.Problem),
 		HasVersions: r.OtherVersions, Paused: r.Paused, Parallel: int(r.Parallel), MaxFailures: int(r.MaxFailures),
 		Created: state.Time(r.CreatedUs), Ended: state.Time(r.EndedUs),
+		SlurmArray: r.SlurmArray, NoSlurmArray: r.NoSlurmArray,
 		Counts: userapi.SweepCounts{
 			Rows: int(r.Rows), Waiting: int(r.WithoutJob() + c.GetQueued()), Running: int(c.GetRunning()),
 			Held: int(c.GetHeld()), Completed: int(c.GetCompleted()), Failed: int(c.GetFailed()), Aborted: int(c.GetAborted()),

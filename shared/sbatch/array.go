@@ -73,6 +73,33 @@ func ParseArray(text string, most int) (Array, error) {
 	return a, nil
 }
 
+var taskNumber = lazyregexp.New(`^(0|[1-9]\d{0,8})$`)
+
+// IsTask reports whether a text is the number of a task, as Slurm writes it.
+func IsTask(text string) bool { return taskNumber.MatchString(text) }
+
+// TaskList is the reverse of ParseArray, for ascending tasks without a limit.
+func TaskList(tasks []int) string {
+	var parts []string
+	for len(tasks) > 0 {
+		n := 1
+		for n < len(tasks) && tasks[n]-tasks[n-1] == tasks[1]-tasks[0] {
+			n++
+		}
+		switch {
+		case n > 1 && tasks[1]-tasks[0] == 1:
+			parts = append(parts, fmt.Sprintf("%d-%d", tasks[0], tasks[n-1]))
+		case n > 2:
+			parts = append(parts, fmt.Sprintf("%d-%d:%d", tasks[0], tasks[n-1], tasks[1]-tasks[0]))
+		default:
+			parts = append(parts, strconv.Itoa(tasks[0]))
+			n = 1
+		}
+		tasks = tasks[n:]
+	}
+	return strings.Join(parts, ",")
+}
+
 // Variables returns the variables that describe the list of tasks.
 func (a Array) Variables() map[string]string {
 	return map[string]string{

@@ -170,3 +170,12 @@ func TestSplitDependency(t *testing.T) {
 		}
 	}
 }
+
+func TestTaskList(t *testing.T) {
+	for _, want := range []string{"0", "1-500", "0-6:2", "0,4,6", "1-2,4-10:3,99", "1,7-8"} {
+		a, err := ParseArray(want, 1000)
+		if got := TaskList(a.Tasks); got != want || err != nil {
+			t.Errorf("the tasks %v are written as %s (%v), want %s", a.Tasks, got, err, want)
+		}
+	}
+}

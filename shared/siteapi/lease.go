@@ -55,7 +55,8 @@ type Lease struct {
 	Row   string `json:"row,omitempty"`   // its name in a sweep; only for personal sites
 	Sweep string `json:"sweep,omitempty"` // the id of that sweep
 	// Deferred is set at a personal site for a job that has waited for other jobs.
-	Deferred bool `json:"deferred,omitempty"`
+	Deferred bool      `json:"deferred,omitempty"`
+	ForSlurm *ForSlurm `json:"forSlurm,omitempty"`
 
 	// TakesFiles is set for scripts and at personal sites, if the coordinators store Facts.Files.
 	TakesFiles bool `json:"takesFiles,omitempty"`
@@ -162,4 +163,6 @@ type ReturnRequest struct {
 	Reason string `json:"reason"` // for people
 	// Moved is set in the answer to PollResponse.Move. So a move is recorded even if the leader has changed meanwhile.
 	Moved bool `json:"moved,omitempty"`
+	// ArrayRefused means that Slurm has refused the array of this task. The rows then come as single jobs.
+	ArrayRefused bool `json:"arrayRefused,omitempty"`
 }

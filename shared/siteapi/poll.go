@@ -85,6 +85,9 @@ type PollRequest struct {
 	// is answered soon if that is no longer true. Shared sites and older agents send none.
 	OwnerWaits *bool `json:"ownerWaits,omitempty"`
 
+	// Arrays has the ids of all sweeps of which the agent has tasks, each with its last order or nil; see ForSlurm.
+	Arrays map[string]*ArrayOrder `json:"arrays,omitempty"`
+
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait
 }
@@ -256,6 +259,8 @@ type PollResponse struct {
 	Questions []FileQuestion `json:"questions,omitempty"`
 	// JobQuestions are repeated until RunningPath gets their answers.
 	JobQuestions []JobQuestion `json:"jobQuestions,omitempty"`
+	// Arrays replaces all earlier orders, before the agent accepts Leases. Without an order, an array stays as it is.
+	Arrays map[string]ArrayOrder `json:"arrays,omitempty"`
 }
 
 // AttemptRef identifies an attempt.

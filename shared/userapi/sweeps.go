@@ -34,6 +34,8 @@ type SubmitSweep struct {
 	Outdated []string `json:"outdated,omitempty"`
 	// Sources is a StoredSources.ID for the new jobs of a script.
 	Sources string `json:"sources,omitempty"`
+	// OnlySlurmArray refuses the request unless the sweep is a Slurm array; see Site.SlurmKeepsQueue.
+	OnlySlurmArray bool `json:"onlySlurmArray,omitempty"`
 
 	// Key is sent as KeyHeader. With the key of the sweep's last change, a request changes nothing, not even failed rows.
 	Key string `json:"-"`
@@ -138,6 +140,9 @@ type SweepChange struct {
 	Kept     int      `json:"kept"`     // completed, or on their way
 	Notes    []string `json:"notes,omitempty"`
 
+	// NoSlurmArray is why the tasks of a new array are submitted one by one.
+	NoSlurmArray string `json:"noSlurmArray,omitempty"`
+
 	// RowsFollow is set if the rows are known only when a job has ended. A new sweep has one placeholder until then.
 	RowsFollow bool `json:"rowsFollow,omitempty"`
 
@@ -190,6 +195,10 @@ type Sweep struct {
 	Paused      bool `json:"paused,omitempty"`
 	Parallel    int  `json:"parallel,omitempty"`
 	MaxFailures int  `json:"maxFailures,omitempty"` // if it is reached, the sweep ends although rows wait
+
+	// SlurmArray means that the rows are the tasks of an array in Slurm. NoSlurmArray is why they have ceased to be.
+	SlurmArray   bool   `json:"slurmArray,omitempty"`
+	NoSlurmArray string `json:"noSlurmArray,omitempty"`
 }
 
 // SweepVersion is a version of the code with which some rows run or ran.

@@ -61,6 +61,8 @@ type Job struct {
 	ResultsFrom uint64 `json:"resultsFrom,omitempty"`
 	// LeftToSlurm means that Resources are an estimate, and that Slurm chooses the limit if RunLimitSeconds is 0.
 	LeftToSlurm bool `json:"leftToSlurm,omitempty"`
+	// SlurmKeepsQueue means that the job waits only in Slurm, and that Slurm can make other jobs wait for it.
+	SlurmKeepsQueue bool `json:"slurmKeepsQueue,omitempty"`
 	// RaisedMemoryBytes is the memory per node that the job has got in place of the memory in Resources. A note says why.
 	RaisedMemoryBytes int64 `json:"raisedMemoryBytes,omitempty"`
 	// Progress is what the code reports while it runs. It changes without a new Version.
@@ -379,6 +381,9 @@ type Site struct {
 	Downtimes []Downtime `json:"downtimes,omitempty"`
 	// Owner is the user whose personal site it is.
 	Owner string `json:"owner,omitempty"`
+
+	// SlurmKeepsQueue means that job scripts in place go to this site's Slurm at once, with arrays and dependencies.
+	SlurmKeepsQueue bool `json:"slurmKeepsQueue,omitempty"`
 
 	// Platform and Glibc describe the nodes of a site that installs packages, such as linux-64 and 2.34.
 	Platform string `json:"platform,omitempty"`

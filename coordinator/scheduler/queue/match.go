@@ -42,7 +42,7 @@ func (q *Queue) Match(name string, limit int, now time.Time) []Lease {
 
 // next returns the job that a site gets next; nil if none fits.
 func (q *Queue) next(s *site, now time.Time) *entry {
-	if s.isFull() {
+	if q.takesNoJob(s) {
 		return nil
 	}
 	if e := q.nextArrival(s); e != nil {
@@ -165,7 +165,7 @@ func (q *Queue) lease(e *entry, s *site, now time.Time) Lease {
 	}
 	s.free = s.free.Minus(e.Needs.Capacity())
 	s.report.leased = s.report.leased.Plus(e.Needs.Capacity())
-	if s.isFull() {
+	if q.takesNoJob(s) {
 		delete(q.open, s)
 	}
 	s.inputs.add(e.Inputs)

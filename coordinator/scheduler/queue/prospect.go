@@ -97,7 +97,8 @@ func (s *site) claimFor(j *Job, k *kind) prospect {
 
 	// Partitions can share their nodes, so each new job counts for all of them.
 	taken := s.report.leased.Plus(s.promisedFor(j.Owner))
-	ahead := (taken.Cores + k.room.Cores - 1) / k.room.Cores
+	cores := max(1, k.room.Cores) // a job for Slurm takes no room
+	ahead := (taken.Cores + cores - 1) / cores
 	now, soon := b.Places(j.Needs.Demand(), j.Needs.RunLimit)
 
 	switch {

@@ -121,7 +121,15 @@ func (s *site) accepts(k *kind) bool {
 	return s.accepted[word]&bit != 0
 }
 
-// isFull reports whether the site has no room for any job. Each job needs a slot and a core.
+// isFull reports whether the site has no room for a job that needs a slot and a core.
 func (s *site) isFull() bool {
 	return !siteapi.Capacity{Slots: 1, Cores: 1}.Fits(s.free, s.Poll.Total)
+}
+
+// takesNoJob is isFull, except at a personal site, where a job for Slurm needs no room.
+func (q *Queue) takesNoJob(s *site) bool {
+	if _, hasOffer := q.open[s]; hasOffer && ids.IsPersonal(s.Name) {
+		return false
+	}
+	return s.isFull()
 }

@@ -1,0 +1,80 @@
+package state
+
+import (
+	"consort/coordinator/command"
+	"consort/shared/usertext"
+	"consort/shared/uws"
+)
+
+// A job script that runs in place at its owner's Slurm can run nowhere else, so Slurm keeps the queue:
+//
+//   - A job with ForSlurm is leased at once, without a slot.
+//   - All rows of a sweep with SlurmArray are such jobs. The site submits them as one array, and has Slurm obey the
+//     sweep's pause and its limit on parallel rows.
+//   - Job.LeftToSlurm has the dependencies for which Slurm waits in place of the coordinators.
+//
+// If Slurm cannot do one of these things, the site returns the lease, and the job waits here like any other.
+
+// leaveSlurm makes the rows of a sweep wait here from now on. The caller saves the sweep.
+func (s *Sweep) leaveSlurm(why string) {
+	if s.SlurmArray {
+		s.SlurmArray = false
+		s.NoSlurmArray = usertext.Clip(why, maxReason)
+	}
+}
+
+// followSweep gives a row that joins the queue the present ForSlurm of its sweep.
+func (t *tx) followSweep(j *Job) {
+	if j.Sweep != "" && j.ForSlurm {
+		j.ForSlurm = t.sweep(j.Sweep).GetSlurmArray()
+	}
+}
+
+// takeFromSlurm is called for a job whose lease is returned. The caller saves the job.
+func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
+	if s := t.sweep(j.Sweep); c.ArrayRefused && s.GetSlurmArray() {
+		s.leaveSlurm(c.Reason)
+		s.limit(nil)
+		t.saveSweep(s)
+	}
+	t.followSweep(j)
+
+	if j.LeftToSlurm != nil && phase(j) == uws.Queued {
+		spec := t.spec(j.Id)
+		j.LeftToSlurm = nil
+		j.Waiting = true
+		j.Site = "" // the code cannot have started there
+		j.Awaits = awaitedSources(spec.Inputs, spec.After)
+	}
+}
+
+// restoreOrderOfRows takes the saved job of a refused array out of its row, if the sweep has a limit. The tasks come back
+// in any order, but under a limit they must start in the order of their rows.
+func (t *tx) restoreOrderOfRows(j *Job) {
+	s, r := t.sweep(j.Sweep), t.row(j.Sweep, j.RowIndex)
+	if s.IsVisible() && s.Parallel > 0 && r.Job == j.Id && j.AwaitsStart() {
+		t.resetRow(s, r)
+		t.saveSweep(s)
+	}
+}
+
+// changesArray reports whether the site of a Slurm array must hear of a change of its sweep.
+func changesArray(before, after *Sweep) bool {
+	if !before.GetSlurmArray() && !after.SlurmArray {
+		return before != nil && before.NoSlurmArray != "" && !hasSameLimits(before, after)
+	}
+	unfinished := func(s *Sweep) uint32 { return s.WithoutJob() + s.Counts.GetQueued() + s.Counts.GetRunning() }
+	mayCompleteArray := before != nil && unfinished(after) < unfinished(before) &&
+		after.Counts.GetRunning() == before.Counts.GetRunning()
+	return mayCompleteArray || !hasSameLimits(before, after) || before.GetSlurmArray() != after.SlurmArray
+}
+
+func hasSameLimits(a, b *Sweep) bool {
+	return a.GetPaused() == b.GetPaused() && a.GetParallel() == b.GetParallel()
+}
+
+// RowsAtSites returns how many queued rows of a sweep have a lease, and whether no other row waits.
+func (v *View) RowsAtSites(s *Sweep) (leased int, isWhole bool) {
+	leased = len(v.store.queuedAtSites(s.Id))
+	return leased, s.WithoutJob() == 0 && leased == int(s.Counts.GetQueued())
+}

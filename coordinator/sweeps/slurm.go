@@ -1,0 +1,107 @@
+package sweeps
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/sbatch"
+	"consort/shared/setting"
+	"consort/shared/userapi"
+)
+
+// This file decides whether a sweep is an array in Slurm; see apply_slurm.go in package state.
+
+const overJobLimit = "it has more tasks than your limit of jobs allows at present"
+
+// chooseArray makes a new sweep a Slurm array if it can be one. A stored sweep stays what it is.
+func (s *Service) chooseArray(p auth.Principal, n *saving, r *userapi.SubmitSweep, change *userapi.SweepChange) error {
+	why := ""
+	switch {
+	case !n.published.Definition.IsArray():
+		why = "it is no job array"
+	case n.old == nil:
+		why = s.whyNoArray(p, n)
+		n.isSlurmArray = why == ""
+		change.NoSlurmArray = why
+	case !n.old.Record.SlurmArray:
+		why = cmp.Or(n.old.Record.NoSlurmArray, "it was not created as one")
+	}
+	if r.OnlySlurmArray && why != "" {
+		return fmt.Errorf("%w: the sweep %s cannot be one array in Slurm, because %s", command.ErrInvalid, n.name, why)
+	}
+	return nil
+}
+
+func (s *Service) whyNoArray(p auth.Principal, n *saving) string {
+	_, room := s.roomOf(p.Owner())
+	isNoTask := func(r planRow) bool { return !sbatch.IsTask(r.Name) }
+	switch why := s.cfg.Jobs.WhyNotForSlurm(n.published.Definition); {
+	case why != "":
+		return why
+	case n.limits.MaxFailures != nil && *n.limits.MaxFailures > 0:
+		return "Slurm cannot obey --max-failures"
+	case int64(len(n.plan.Rows)) > room:
+		return overJobLimit
+	case slices.ContainsFunc(n.plan.Rows, isNoTask) || len(n.plan.countSourceRows()) > 0:
+		return "its rows are no plain task numbers"
+	case s.followsRowsInConsort(n.plan):
+		return "each task waits for a row of a sweep that is no Slurm array"
+	}
+	return ""
+}
+
+// followsRowsInConsort reports whether the rows get their turns one by one, so that none should wait for the others.
+func (s *Service) followsRowsInConsort(p *plan) (found bool) {
+	_ = s.cfg.State.View(func(v *state.View) error { // an unreadable sweep counts as none of Slurm
+		for _, text := range p.Settings[setting.AfterField] {
+			for _, d := range setting.ParseAfter(text) {
+				if d.Kind == setting.AfterSameRow {
+					target, _ := v.Sweep(d.Target)
+					found = found || !target.GetSlurmArray()
+				}
+			}
+		}
+		return nil
+	})
+	return found
+}
+
+// checkArrayFits ends a Slurm array that would never be whole, because its own rows may fill their owner's limit.
+func (f *feeder) checkArrayFits(ctx context.Context, r *state.Sweep) error {
+	if !r.SlurmArray {
+		return nil
+	}
+	_, room := f.roomOf(r.Owner)
+	if room > 0 {
+		return nil
+	}
+	isStuck := false
+	err := f.cfg.State.View(func(v *state.View) error {
+		leased, isWhole := v.RowsAtSites(r)
+		isStuck = r.WithoutJob() > 0 || leased > 0 && !isWhole && room < 0
+		return nil
+	})
+	if err != nil || !isStuck {
+		return err
+	}
+	_, err = f.do(ctx, &command.ChangeSweep{Id: r.Id, NoSlurmArray: overJobLimit})
+	return cmp.Or(err, command.ErrChanged)
+}
+
+// holdNotes is recallNotes for a Slurm array, whose tasks stay in Slurm's queue.
+func (s *Service) holdNotes(r *state.Sweep) ([]string, error) {
+	if !r.Paused || r.Counts.GetQueued() == 0 {
+		return nil, nil
+	}
+	d, err := s.cfg.Definitions.OfJob(r.Definition, r.DefinitionVersion)
+	if err != nil || s.cfg.SiteStatus(d.OwnSite().Name).Online {
+		return nil, err
+	}
+	return []string{fmt.Sprintf("%s may still run, because the site %s is offline; to hold them now, use scontrol hold",
+		count(int(r.Counts.GetQueued()), "task"), d.OwnSite().Name)}, nil
+}
