@@ -181,6 +181,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{}, Unprotected: ready.exposure.String(),
 		Energy: ready.energy, Tests: ready.tests, Suspects: ready.suspects, Start: a.start, Number: a.polls.Add(1),
 		Packages: ready.installs, Environments: ready.environments, OwnerWaits: a.knownOwnerWaits(),
+		Arrays: map[string]*siteapi.ArrayOrder{},
 	}
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes
@@ -193,6 +194,9 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 	for _, at := range a.allAttempts() {
 		if !at.Forgotten() { // they have ended for the coordinators
 			r.Attempts = append(r.Attempts, at.Info())
+		}
+		if sweep := at.Array(); sweep != "" && r.Arrays[sweep] == nil {
+			r.Arrays[sweep] = a.batch.ArrayOrder(sweep)
 		}
 	}
 
@@ -220,6 +224,7 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 		a.rest.Stir() // the status shows the first contact
 	}
 
+	news = a.batch.SetArrayOrders(answer.Arrays) || news
 	for _, q := range answer.Questions {
 		a.answerQuestion(ctx, q)
 	}

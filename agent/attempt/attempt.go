@@ -25,6 +25,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/journal"
+	"consort/agent/slots"
 	"consort/shared/siteapi"
 	"consort/shared/wake"
 )
@@ -57,15 +58,16 @@ type Attempt struct {
 	current  atomic.Pointer[record]
 	changing sync.Mutex // held by save and amend, so that no change is lost; taken before mu
 
-	mu           sync.Mutex
-	order        order
-	repeat       bool                    // the coordinators do not have the end that was reported
-	endStep      context.CancelCauseFunc // ends the current step
-	followed     *batch.Job              // nil: the batch job is not followed
-	isRecalled   bool                    // this process has received a recall
-	moveReason   string                  // of that recall, if it is a move
-	returnReason string                  // of a recall that the site has begun itself
-	queue        queueFacts
+	mu             sync.Mutex
+	order          order
+	repeat         bool                    // the coordinators do not have the end that was reported
+	endStep        context.CancelCauseFunc // ends the current step
+	followed       *batch.Job              // nil: the batch job is not followed
+	isRecalled     bool                    // this process has received a recall
+	moveReason     string                  // of that recall, if it is a move
+	returnReason   string                  // of a recall that the site has begun itself
+	isArrayRefused bool                    // see siteapi.ReturnRequest
+	queue          queueFacts
 
 	// Used by the goroutine of Run only.
 	recovered       bool         // an earlier process may have done more than is in the journal
@@ -74,6 +76,7 @@ type Attempt struct {
 	isEndAudited    bool         // see auditEnd
 	submittedAgain  bool         // see submitAgain
 	foundOutputs    []job.Output // nil: not searched yet
+	endIntent       func()       // see updateIntent; nil: the Tracker expects nothing
 	slow            slowState
 	incompleteTries int  // how often the files of a job that did not succeed were sent in vain
 	logTries        int  // likewise for its logs
@@ -112,6 +115,7 @@ func Accept(rt *Runtime, lease siteapi.Lease) (*Attempt, error) {
 	if err := a.save(stage, rt.Journal.PutUnsynced, func(r *record) { r.Facts = facts }); err != nil {
 		a.job.Slot.Remove()
 		a.turn.Leave()
+		a.updateIntent(false)
 		return nil, err
 	}
 
@@ -139,12 +143,19 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	if r.IsEstimated {
 		needs = siteapi.Resources{}
 	}
-	j.Slot = rt.Slots.Add(j.Ref(), needs, slotPhase(r))
+	created := j.Lease.Created
+	if j.Lease.ForSlurm.IsTask() { // so that the tasks of one array do not wait for each other
+		created = j.Lease.ForSlurm.Round
+	}
+	j.Slot = slots.Unlimited()
+	if j.Lease.ForSlurm == nil {
+		j.Slot = rt.Slots.Add(j.Ref(), needs, slotPhase(r))
+	}
 	j.Notes.Restore(r.Facts.CodedNotes())
 	j.Notes.Limit(r.Stage == journal.Leased)
 
 	a := &Attempt{
-		job: j, rt: rt, leaseText: entry.Lease, turn: rt.order.Join(j.Lease.Created), queue: queueFactsOf(r), recovered: true,
+		job: j, rt: rt, leaseText: entry.Lease, turn: rt.order.Join(created), queue: queueFactsOf(r), recovered: true,
 		wake: make(chan struct{}, 1), confirmed: make(chan struct{}), endStep: func(error) {},
 	}
 	a.current.Store(r)

@@ -86,6 +86,11 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		} else {
 			awaitRoom(nil)
 		}
+		if seen.WaitsInVain {
+			if err := a.endVainWait(ctx); err != nil {
+				return err
+			}
+		}
 		if seen.Record.Ended {
 			failpoint.Here("agent-after-exit-file")
 			return a.saveEnd(ctx, seen.Record)

@@ -29,6 +29,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 	defer a.rt.running.Add(-1)
 	defer a.steps.Close()
 	defer a.turn.Leave()
+	defer a.updateIntent(false)
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
 	defer cancel()

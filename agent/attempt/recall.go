@@ -180,8 +180,8 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 	failpoint.Here("agent-recall-before-return")
 	a.mu.Lock()
 	reason := cmp.Or(a.returnReason, "the coordinators asked the site to give the job back before its code started")
+	request := siteapi.ReturnRequest{Reason: reason, ArrayRefused: a.isArrayRefused}
 	a.mu.Unlock()
-	request := siteapi.ReturnRequest{Reason: reason}
 	if a.record().MoveReason != "" {
 		request = siteapi.ReturnRequest{Reason: a.record().MoveReason, Moved: true}
 	}

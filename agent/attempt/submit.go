@@ -37,6 +37,10 @@ func (a *Attempt) submit(ctx context.Context) error {
 		}
 	}
 
+	if err := a.noteArrayID(); err != nil {
+		return err
+	}
+
 	submitted := cmp.Or(a.batchJob().Accepted().UTC(), now())
 	// If a power cut destroys this entry, the job is found by its name.
 	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(r *record) { r.Facts.Submitted = submitted })
@@ -74,6 +78,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	if errors.Is(err, errNoContact) {
 		a.unanswered = true // a runner may have taken it
 		return a.cancelWithoutContact()
+	}
+	if errors.Is(err, batch.ErrNoArray) || errors.Is(err, batch.ErrCannotWait) {
+		return a.giveBack(ctx, err)
 	}
 	if a.rt.Submitted != nil && a.record().HasSiteOptions() {
 		asked := a.job.Lease
@@ -241,6 +248,7 @@ func (a *Attempt) submitInTurn(ctx context.Context, waiting func(reason string))
 
 // leaveOrderAfterSubmit lets later jobs pass an attempt that will not be submitted any more.
 func (a *Attempt) leaveOrderAfterSubmit() {
+	a.updateIntent(true)
 	if stage := a.stage(); stage != journal.Leased && stage != journal.Submitting {
 		a.turn.Leave()
 	}

@@ -198,6 +198,8 @@ type Status struct {
 	// changes of the clock. It is 0 before the start, after the end, and if it is not known.
 	Ran time.Duration
 
+	WaitsInVain bool // one of its dependencies can never be satisfied
+
 	Dir       string        // its working directory; may be empty
 	TimeLimit time.Duration // its wall time; 0: none, or not known
 }

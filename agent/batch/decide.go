@@ -38,6 +38,7 @@ type evidence struct {
 	isScript      bool // see decideScript
 	waitsAgain    bool // replaces requeued for such a job, until its next start
 	hasMemoryKill bool // see memoryKillFile
+	waitsInVain   bool // as in Status
 	earlier       earlierRuns
 
 	withdrawn  bool // see Job.Withdraw

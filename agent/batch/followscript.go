@@ -2,7 +2,7 @@ package batch
 
 import (
 	"cmp"
-	"slices"
+	"strings"
 	"time"
 
 	"consort/shared/wake"
@@ -105,12 +105,18 @@ func (t *Tracker) claimRowQuery() bool {
 
 // findByID finds a job script whose command is not its wrapper, because the centre's sbatch submits a copy. The
 // directory guards against an id that Slurm has used again after a crash. The caller holds mu.
-func (j *Job) findByID(list []Status) []Status {
-	i := slices.IndexFunc(list, func(s Status) bool { return s.ID == j.ref.ID && s.Dir == j.spec.JobScript.StartDir })
-	if i < 0 {
-		return nil
+func (j *Job) findByID(listed map[string]Status) []Status {
+	if s, isListed := listed[j.ref.ID]; isListed && s.Dir == j.spec.JobScript.StartDir {
+		return []Status{s}
 	}
-	return list[i : i+1]
+	return nil
+}
+
+// noteTaskRemoval is noteRemoval for a task, whose owner may cancel it before the queue has ever listed it. arrays has
+// the ids of the listed arrays. The caller holds mu.
+func (j *Job) noteTaskRemoval(isListed bool, arrays map[string]bool) {
+	array, _, _ := strings.Cut(j.ref.ID, "_")
+	j.evidence.removed = !isListed && (j.evidence.removed || arrays[array])
 }
 
 // busyKey identifies the jobs that wait together while the batch system takes none of them. The Placement of a job

@@ -3,6 +3,7 @@ package batch
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -68,12 +69,33 @@ func TestRowsAreSubmittedInOrder(t *testing.T) {
 		tracker.submits = append(tracker.submits, s)
 	}
 
-	next, _, _ := tracker.nextSubmits()
 	got := ""
-	for _, s := range next {
-		got += " " + s.job.spec.Name
+	for next, _, _ := tracker.nextSubmits(); next != nil; next, _, _ = tracker.nextSubmits() {
+		got += " " + next[0].job.spec.Name
+		tracker.dropSubmission(next[0])
 	}
 	if want := " 1 9 10"; got != want {
 		t.Errorf("while row 11 is prepared, the next rows are%s, want%s", got, want)
 	}
+}
+
+func TestRowsArePaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker := NewTracker(TrackerConfig{})
+		for i := range 100 {
+			job := tracker.Follow(scriptRow(i), Ref{}, nil)
+			tracker.submits = append(tracker.submits, &submission{caller: t.Context(), job: job, alone: true})
+		}
+		begun := time.Now()
+		for len(tracker.submits) > 0 {
+			next, _, left := tracker.nextSubmits()
+			time.Sleep(left)
+			for _, s := range next {
+				tracker.dropSubmission(s)
+			}
+		}
+		if took, want := time.Since(begun), (100-rowBurst)*rowGap; took != want {
+			t.Errorf("100 rows took %v, want %v", took, want)
+		}
+	})
 }

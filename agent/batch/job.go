@@ -358,6 +358,7 @@ func (j *Job) update() (changed bool) {
 		now.Ran = 0
 	}
 	now.WaitsForRoom = j.waitsForRoom
+	now.WaitsInVain = j.evidence.waitsInVain
 	if now.Record.Cause == Unknown && j.waitsForRoom {
 		now.Record.Reason = noRoomReason
 	}
@@ -369,6 +370,9 @@ func (j *Job) update() (changed bool) {
 	j.verdict = now
 	if now.Record.Ended {
 		j.endedAt = time.Now()
+		if j.evidence.isScript && now.Record.Succeeded() {
+			j.tracker.noteCompleted(j)
+		}
 		j.tracker.noteRunTime(j)
 		j.tracker.starts.note(j.evidence, now.Record.Cause)
 		if !j.tracker.direct && !j.isPacked() && !j.evidence.neverLeft {
@@ -376,7 +380,7 @@ func (j *Job) update() (changed bool) {
 		}
 	}
 	return now.State != before.State || now.Reason != before.Reason || now.Forgotten != before.Forgotten ||
-		now.WaitsForRoom != before.WaitsForRoom || now.Record.Ended
+		now.WaitsForRoom != before.WaitsForRoom || now.WaitsInVain != before.WaitsInVain || now.Record.Ended
 }
 
 // addUsage joins what the wrapper and the accounting have measured. The caller holds mu.

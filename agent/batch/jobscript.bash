@@ -10,6 +10,7 @@ unset TMOUT
 LC_ALL=C
 PATH=/usr/bin:/bin${PATH:+:$PATH}
 id=$SLURM_JOB_ID
+[ -z "$array_task" ] || id=${SLURM_ARRAY_JOB_ID}_$array_task
 host=${SLURM_JOB_NODELIST:-}
 [ -n "$host" ] && [ "${#host}" -le 255 ] || host=$SLURMD_NODENAME
 cause=-

@@ -9,13 +9,17 @@ import (
 
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
+	"consort/shared/siteapi"
 )
 
-// JobScript describes a job script that its owner's Slurm runs as sbatch would; see DESIGN.md. Only a submit needs more
-// than StartDir and Sweep.
+// JobScript describes a job script that its owner's Slurm runs as sbatch would; see DESIGN.md. Only a submit needs the
+// fields without JSON.
 type JobScript struct {
 	StartDir string `json:"startDir"`
 	Sweep    string `json:"sweep,omitempty"` // of which the job is a row
+	Task     string `json:"task,omitempty"`  // its number, if the rows are submitted as one array
+
+	HasDependency bool `json:"dependency,omitempty"` // its own options have one
 
 	SubmitDir  string   `json:"-"`
 	Header     []string `json:"-"` // lines such as "#SBATCH --ntasks=2"
@@ -25,6 +29,14 @@ type JobScript struct {
 	Umask      string   `json:"-"`
 	Limits     []string `json:"-"` // soft limits of sbatch, each an option of ulimit and a value: "-s 8192"
 	IsDeferred bool     `json:"-"` // its owner no longer waits for the answer of sbatch
+
+	Digest string                 `json:"-"` // of its definition; only equal tasks share an array
+	After  [][]siteapi.Dependency `json:"-"` // as in siteapi.ForSlurm
+
+	// The Tracker sets these.
+	Conditions []string           `json:"-"` // After, as parts of --dependency
+	Tasks      string             `json:"-"` // of the array, as in --array
+	Order      siteapi.ArrayOrder `json:"-"`
 }
 
 // ScriptProgram is what a Program has in addition if it is a JobScript. Of the Program, the wrapper then uses Job, Epoch,
@@ -33,6 +45,7 @@ type ScriptProgram struct {
 	Header    []string
 	StartDir  string
 	IsInPlace bool     // StartDir is the user's own directory
+	Task      string   // as in JobScript
 	Submitted []string // variables that sbatch gets along with JobVariable, and that --export must not remove
 
 	RerunFiles []RerunFile // nil: the script cannot run without the attempt's folder
@@ -62,7 +75,7 @@ func (p Program) jobScriptWrapper(dir string) string {
 	lines := slices.Concat([]string{"#!/bin/bash -p"}, s.Header)
 	for _, v := range [][2]string{
 		{"dir", dir}, {"news", newsOf(dir)}, {"job", p.Job}, {"epoch", epoch}, {"workdir", s.StartDir},
-		{"in_place", inPlace}, {"srun", p.Srun},
+		{"in_place", inPlace}, {"srun", p.Srun}, {"array_task", s.Task},
 	} {
 		lines = append(lines, v[0]+"="+quote(v[1]))
 	}
@@ -96,8 +109,12 @@ func (s *ScriptProgram) check() error {
 
 var wrapperPath = lazyregexp.New(`/([A-Za-z0-9-]+)-([0-9]+)/meta/` + WrapperFile + `(?: [0-9.]*)?$`)
 
-// NameOfCommand returns the Spec.Name of a job script by the command that the queue shows, or "" for any other job.
+// NameOfCommand returns the Spec.Name of a job script by the command that the queue shows, or the name of its
+// array. It returns "" for any other job.
 func NameOfCommand(command string) string {
+	if m := tasksPath.FindStringSubmatch(command); m != nil {
+		return m[1]
+	}
 	m := wrapperPath.FindStringSubmatch(command)
 	if m == nil {
 		return ""

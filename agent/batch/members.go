@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/shared/failpoint"
@@ -58,6 +59,11 @@ func (t *Tracker) byJob(list []Status) map[string][]Status {
 	byName := make(map[string][]Status, len(list))
 	arrays, byID := map[string][]member{}, map[string]Status{}
 	for _, s := range list {
+		if strings.HasPrefix(s.Name, tasksPrefix) {
+			name := t.nameOfTask(s)
+			byName[name] = append(byName[name], s)
+			continue
+		}
 		if t.arraySystem == nil || s.Index < 1 || !IsArrayName(s.Name) {
 			byName[s.Name] = append(byName[s.Name], s)
 			continue
@@ -73,6 +79,11 @@ func (t *Tracker) byJob(list []Status) map[string][]Status {
 		}
 	}
 
+	listed := make(map[string]Status, len(list))
+	for _, s := range list {
+		listed[s.ID] = s
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for name, j := range t.jobs {
@@ -81,7 +92,7 @@ func (t *Tracker) byJob(list []Status) map[string][]Status {
 		}
 		hasID := func(s Status) bool { return s.ID == j.ref.ID }
 		if j.evidence.isScript && j.ref.ID != "" && !slices.ContainsFunc(byName[name], hasID) {
-			byName[name] = append(byName[name], j.findByID(list)...)
+			byName[name] = append(byName[name], j.findByID(listed)...)
 		}
 	}
 	return byName

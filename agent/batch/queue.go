@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/shared/wake"
@@ -143,6 +144,9 @@ func (t *Tracker) hasWork() bool {
 			return true
 		}
 	}
+	if t.handed.listWanted.After(t.lastQuery) {
+		return true
+	}
 	return len(t.packs) > 0 || len(t.busy) > 0 && len(t.submits) > 0 && len(t.room.listed) > 0 // an end makes room
 }
 
@@ -158,9 +162,11 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 	byName := t.byJob(list)
 	t.addPacked(list, byName)
 	t.compareRunners(ctx, list, begun)
-	isListed := map[string]bool{}
+	isListed := map[string]bool{} // by the names of jobs, and the ids of arrays
 	for _, s := range list {
+		array, _, _ := strings.Cut(s.ID, "_")
 		isListed[s.Name] = true
+		isListed[array] = true
 	}
 
 	var unlisted []*Job
@@ -169,7 +175,11 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 		if !j.submitted || j.submitting || begun.Before(j.since) {
 			continue // it may be too new for this list
 		}
-		j.evidence.noteRemoval(len(byName[name]) > 0, isListed[j.evidence.status.Name])
+		if s := j.spec.JobScript; s != nil && s.Task != "" {
+			j.noteTaskRemoval(len(byName[name]) > 0, isListed)
+		} else {
+			j.evidence.noteRemoval(len(byName[name]) > 0, isListed[j.evidence.status.Name])
+		}
 		j.compare(byName[name], begun)
 		if j.evidence.status.State == "" {
 			unlisted = append(unlisted, j)
@@ -181,6 +191,7 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 	t.noteLeavers(list)
 	t.lastQuery = begun
 	t.announceAnswer()
+	wake.Up(t.handOverWanted)
 	t.mu.Unlock()
 
 	if t.direct {
@@ -233,6 +244,9 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 		j.cancelAt = time.Time{}
 	}
 	e.waitsAgain = isRequeued && e.isScript
+	if e.isScript && e.status.WaitsInVain && e.started == nil {
+		e.waitsInVain = true
+	}
 	if e.isScript && e.status.State == Stuck { // its owner sees the reason, and can correct the job
 		e.status.State = Queued
 	}

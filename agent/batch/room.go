@@ -86,6 +86,7 @@ func (t *Tracker) shortenPauses() {
 		b.until = b.earliest
 		t.busy[placement] = b
 		wake.Up(t.submitWanted)
+		wake.Up(t.handOverWanted)
 	}
 	for placement, p := range t.runnerPause {
 		t.runnerPause[placement] = pause{p.earliest, p.earliest}

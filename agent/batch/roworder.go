@@ -3,7 +3,22 @@ package batch
 import (
 	"cmp"
 	"time"
+
+	"consort/shared/failpoint"
 )
+
+// Rows that are job scripts and form no array are submitted one by one: rowBurst at once, and then one in each rowGap.
+const rowBurst = 10
+
+var rowGap = failpoint.Shorten(time.Second)
+
+// paceRow counts the submit of such a row. The caller holds mu.
+func (t *Tracker) paceRow() {
+	if earliest := time.Now().Add(-(rowBurst - 1) * rowGap); t.nextRow.Before(earliest) {
+		t.nextRow = earliest
+	}
+	t.nextRow = t.nextRow.Add(rowGap)
+}
 
 // Row is the place of a job in a sweep. Job scripts are submitted in this order, like the tasks of an array.
 type Row struct {

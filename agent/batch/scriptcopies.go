@@ -47,7 +47,7 @@ func (t *Tracker) readCopies(ctx context.Context, lister OtherLister, list []Sta
 	lost := t.all(func(j *Job) bool {
 		isFollowed[j.ref.ID] = true
 		isNamed := func(s Status) bool { return s.Name == j.spec.Name }
-		return j.evidence.isScript && j.ambiguous && !slices.ContainsFunc(list, isNamed)
+		return j.evidence.isScript && j.ambiguous && j.spec.JobScript.Task == "" && !slices.ContainsFunc(list, isNamed)
 	})
 	if len(lost) == 0 {
 		return

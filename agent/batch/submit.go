@@ -34,6 +34,8 @@ type submission struct {
 	kind    kind
 	arrived time.Time
 	alone   bool // it must not be in an array
+
+	wasAmbiguous bool // Job.ambiguous before this submit
 }
 
 // isUnwanted reports whether the caller of Submit has stopped waiting.
@@ -67,13 +69,12 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	_, sharesID := t.arraySystem.(IDSharer)
 	needsOwnID := j.spec.NoArray || sharesID && j.spec.OwnBatchJob
 	s.alone = t.arraySystem == nil || !canShare || needsOwnID
-	t.mu.Lock()
-	j.ref.Submitted = s.arrived
-	t.bursts.arrive(s, t.submits)
-	t.submits = append(t.submits, s)
-	t.mu.Unlock()
-	defer t.dropSubmission(s)
-	wake.Up(t.submitWanted)
+	if j.spec.JobScript.isHandedOver() {
+		t.enqueueHandOver(s)
+	} else {
+		t.enqueue(s)
+		defer t.dropSubmission(s)
+	}
 
 	for {
 		select {
@@ -104,6 +105,15 @@ func (j *Job) accept(r Result) error {
 	}
 	j.setID(r.ID)
 	return nil
+}
+
+func (t *Tracker) enqueue(s *submission) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s.job.ref.Submitted = s.arrived
+	t.bursts.arrive(s, t.submits)
+	t.submits = append(t.submits, s)
+	wake.Up(t.submitWanted)
 }
 
 func (t *Tracker) dropSubmission(s *submission) {
@@ -160,6 +170,9 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 			continue
 		}
 		wait := max(time.Until(t.busy[s.kind.placement].until), s.waitForRow(firstRows))
+		if s.isScriptRow() {
+			wait = max(wait, time.Until(t.nextRow))
+		}
 		if !s.alone {
 			wait = max(wait, forPartners[s.kind])
 		}
@@ -175,6 +188,8 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 
 	if ready[0].isScriptRow() { // then all are of its sweep
 		slices.SortFunc(ready, func(a, b *submission) int { return a.job.spec.Row.compare(b.job.spec.Row) })
+		t.paceRow()
+		return ready[:1], false, 0
 	}
 	next, isArray = t.group(ready)
 	return next, isArray, 0

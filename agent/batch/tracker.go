@@ -17,6 +17,8 @@ type TrackerConfig struct {
 	Logger *slog.Logger // nil: nothing is logged
 	Work   string       // the work folder, which contains the folders of all jobs; empty: no arrays are submitted
 
+	HasJobScripts bool // the site is personal, so its jobs can be trusted with the files of arrays
+
 	Pack       bool // equal jobs share batch jobs; it needs Work, and a System that is no Notifier
 	WholeNodes bool // with Pack: all partitions give whole nodes, also if the System does not say so
 
@@ -68,6 +70,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - withdraw.go: end a recalled job quickly
 //   - followscript.go: job scripts, whose end only Slurm knows; leftjobs.go: the jobs that they have submitted
 //   - scriptcopies.go, scriptruns.go, roworder.go: their lost submits, their requeues, and their order in a sweep
+//   - handover.go, tasks.go, dependency.go: their arrays and their dependencies, for which Slurm keeps the queue
 //   - pacer.go: the pauses between calls
 //
 // A System that is a Notifier knows all about its jobs at any time, and answers at once. So it is asked directly, and
@@ -83,6 +86,8 @@ type Tracker struct {
 	submitWanted chan struct{} // a value makes sendSubmits work now
 	recordWanted chan struct{} // a value makes watchAccounting work now
 	filesWanted  chan struct{} // a value tells watchFiles that there is a new job
+
+	handOverWanted chan struct{} // a value makes watchHandOvers work now
 
 	ticketNews    chan struct{} // a value says that the wrapper of a job with a ticket has news
 	packsWanted   chan struct{} // a value ends a long pause of watchPacks
@@ -106,6 +111,9 @@ type Tracker struct {
 
 	idle       idleState
 	idleWanted chan struct{} // a value makes watchIdle check whether a query is due
+
+	handed  handOver
+	nextRow time.Time // see paceRow
 
 	bursts      bursts
 	arrays      map[string][]member  // by the name of the array
@@ -140,6 +148,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
 		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]pause{},
 		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
+		handed: newHandOver(), handOverWanted: make(chan struct{}, 1),
 		ticketNews: make(chan struct{}, 1), filesWanted: make(chan struct{}, 1),
 		copies:   map[string]scriptCopy{},
 		avoiding: map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1), idleWanted: make(chan struct{}, 1),
@@ -155,6 +164,9 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 	if system, ok := cfg.System.(ArraySubmitter); ok && cfg.Work != "" {
 		t.arraySystem = system
 		t.loadArrays()
+	}
+	if cfg.HasJobScripts {
+		t.loadTaskArrays()
 	}
 	if direct { // it answers at once, and the first poll must not say that it has not answered yet
 		_ = t.QueryCapacity(context.Background())
@@ -173,6 +185,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		wg.Go(func() { t.watchIdle(ctx) })
 		wg.Go(func() { t.watchAccounting(ctx) })
 		wg.Go(func() { t.sendSubmits(ctx) })
+		wg.Go(func() { t.watchHandOvers(ctx) })
 		wg.Go(func() { t.sweepArrays(ctx) })
 		wg.Go(func() { t.watchPacks(ctx) })
 		wg.Go(func() { t.sendRunners(ctx) })

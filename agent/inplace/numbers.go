@@ -48,7 +48,8 @@ type Start struct {
 type use struct {
 	Start
 	HasCompleted bool   `json:"completed,omitempty"`
-	Put          string `json:"put,omitempty"` // if Row stands for a path: the SHA-256 of the file that --with has put there
+	Put          string `json:"put,omitempty"`   // if Row stands for a path: the SHA-256 of the file that --with has put there
+	Array        string `json:"array,omitempty"` // if Row stands for a sweep: the id of its first array in Slurm
 }
 
 // NewStart returns a claim for a job with the hash of script.Request.
@@ -211,6 +212,27 @@ func (n *Numbers) Completed(number string) (rows int) {
 	})
 	return rows
 }
+
+// NoteArray records the id of an array in Slurm, unless its sweep has had an earlier one.
+func (n *Numbers) NoteArray(sweep, id string) error {
+	return n.locked(func() error {
+		if n.used[arrayRow(sweep)].Array != "" {
+			return nil
+		}
+		return n.record(use{Start: Start{Row: arrayRow(sweep)}, Array: id})
+	})
+}
+
+// FirstArray returns what NoteArray has recorded, or "".
+func (n *Numbers) FirstArray(sweep string) (id string, err error) {
+	err = n.locked(func() error {
+		id = n.used[arrayRow(sweep)].Array
+		return nil
+	})
+	return id, err
+}
+
+func arrayRow(sweep string) string { return shortHash("array " + sweep) }
 
 // Free gives the number back. The code must not have started, and must not be able to start.
 func (n *Numbers) Free(s Start) error {

@@ -43,13 +43,21 @@ func selectMember(id string, index int) (selected string, found bool) {
 	if !isArray {
 		return id, index == 0
 	}
+	if index > 0 && listHas(list, index) {
+		return memberID(array, index), true
+	}
+	return "", false
+}
+
+// listHas reports whether a list such as [1-3,7%2] has an index.
+func listHas(list string, index int) bool {
 	list, _, _ = strings.Cut(strings.Trim(list, "[]"), "%")
 	for part := range strings.SplitSeq(list, ",") {
 		first, last, step := 0, 0, 1
-		_, _ = fmt.Sscanf(part, "%d-%d:%d", &first, &last, &step) // only the first number is always there
-		if index > 0 && first <= index && index <= max(first, last) && (index-first)%max(1, step) == 0 {
-			return memberID(array, index), true
+		n, _ := fmt.Sscanf(part, "%d-%d:%d", &first, &last, &step) // only the first number is always there
+		if n > 0 && first <= index && index <= max(first, last) && (index-first)%max(1, step) == 0 {
+			return true
 		}
 	}
-	return "", false
+	return false
 }

@@ -79,6 +79,7 @@ func parseQueue(out string) []batch.Status {
 			continue // not a job of an agent
 		}
 		st.State, st.Cause = state(f[2], f[3])
+		st.WaitsInVain = f[3] == "DependencyNeverSatisfied"
 		if isIdle && st.State == batch.Queued && userLimit.MatchString(f[3]) { // so the job alone exceeds it
 			st.State = batch.Stuck
 		}
@@ -108,6 +109,8 @@ var explanations = map[string]string{
 	"JobHeldAdmin":           "an administrator has put the job on hold",
 	"QOSMaxJobsPerUserLimit": "the site's account has too many running jobs",
 	"AssocMaxJobsLimit":      "the site's account has too many running jobs",
+	"Dependency":             "waits for other jobs",
+	"JobArrayTaskLimit":      "the array runs as many tasks as its limit allows",
 	"Reservation":            "waits for its reservation",
 }
 

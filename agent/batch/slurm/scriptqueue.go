@@ -95,6 +95,9 @@ func findScriptRecord(list []entry, ref batch.Ref) (last batch.Record, isFound b
 	for _, e := range list {
 		id, isLeader := leaderID(e.record.ID)
 		isOlder := !e.end.IsZero() && e.end.Before(ref.Submitted.Add(-clockMargin))
+		if last.ID == "" && hasTask(id, ref.ID) {
+			id = ref.ID
+		}
 		if id != ref.ID || !isLeader || isOlder {
 			continue
 		}

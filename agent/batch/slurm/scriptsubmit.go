@@ -39,12 +39,19 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 		return "", "", program.Reject(err)
 	}
 
+	added, err := handOverOptions(script)
+	if err != nil {
+		return "", "", err
+	}
+	script = new(*script)
+	script.Overrides = slices.Concat(script.Overrides, added)
+
 	command := []string{spec.Wrapper}
 	if l.signalsAllProcesses() {
 		command = append(command, relayDelay)
 	}
 	a := s.runAsOwner(ctx, script, command...)
-	return answeredID(a), a.Message, scriptError(a, script.IsDeferred)
+	return answeredID(a), a.Message, handOverError(script, a, scriptError(a, script.IsDeferred))
 }
 
 // runAsOwner calls sbatch as after a login. command is the path of a script with its arguments.

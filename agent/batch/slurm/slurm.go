@@ -7,6 +7,7 @@
 //   - idle.go: what is free on the nodes
 //   - submit.go: the options of sbatch, and the meaning of its messages
 //   - scriptsubmit.go, scriptoptions.go, scriptqueue.go: job scripts, which run as under sbatch
+//   - handover.go: their arrays, and their dependencies on other jobs of the agent
 //   - resources.go: the ways to ask for memory, cores and GPUs
 //   - advise.go: the setting with which Slurm takes a job that it has refused
 //   - array.go: job arrays and the ids of their members
@@ -44,6 +45,7 @@ var (
 	_ batch.System         = (*System)(nil)
 	_ batch.ArraySubmitter = (*System)(nil)
 	_ batch.OtherLister    = (*System)(nil)
+	_ batch.Steerer        = (*System)(nil)
 	_ batch.Adviser        = (*System)(nil)
 	_ batch.Shortener      = (*System)(nil)
 	_ batch.Redirector     = (*System)(nil)
@@ -152,7 +154,7 @@ func (s *System) History(ctx context.Context, refs []batch.Ref) (map[batch.Ref]b
 func (s *System) history(ctx context.Context, refs []batch.Ref, found map[batch.Ref]batch.Record) error {
 	selected := selectNames(refs)
 	if refs[0].ID != "" {
-		selected = []string{"--jobs=" + joinIDs(refs)}
+		selected = []string{"--jobs=" + joinIDs(withWholeArrays(refs))}
 	}
 	out, err := s.query(ctx, "sacct", append(selected, "--parsable2", "--noconvert", "--duplicates",
 		"--format="+historyFormat)...)
@@ -164,6 +166,17 @@ func (s *System) history(ctx context.Context, refs []batch.Ref, found map[batch.
 	}
 	findRecords(parseHistory(out), refs, found)
 	return nil
+}
+
+// withWholeArrays replaces tasks by their arrays, because sacct finds a task that never started only in that way.
+func withWholeArrays(refs []batch.Ref) (whole []batch.Ref) {
+	for _, r := range refs {
+		if r.IsScript {
+			r.ID, _, _ = strings.Cut(r.ID, "_")
+		}
+		whole = append(whole, r)
+	}
+	return whole
 }
 
 func joinIDs(refs []batch.Ref) string {
@@ -195,11 +208,8 @@ func selectNames(refs []batch.Ref) []string {
 // Cancel requests the end of jobs. Slurm sends TERM to all processes of a running job, and KILL after some time, by
 // default 30 seconds.
 func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
-	for some := range slices.Chunk(refs, maxRefs) {
-		args := []string{"--quiet"}
-		for _, r := range some {
-			args = append(args, r.ID)
-		}
+	for some := range slices.Chunk(joinTasks(refs), maxRefs) {
+		args := append([]string{"--quiet"}, some...)
 		if _, err := s.query(ctx, "scancel", args...); err != nil && !strings.Contains(err.Error(), "Invalid job id") {
 			return err
 		}

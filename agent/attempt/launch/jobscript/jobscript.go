@@ -42,6 +42,13 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 		return launch.Plan{}, job.Failf(definition.ClassDefinition, "only a job script at a personal site can have [script.site.slurm]")
 	}
 	submitted, onNode := splitSlurmVariables(d, env)
+	task, err := l.task(d)
+	if err == nil {
+		onNode, err = l.withArrayID(d, onNode)
+	}
+	if err != nil {
+		return launch.Plan{}, err
+	}
 	args, err := l.slurmCommand(ctx, r, slices.Concat(submitted, onNode))
 	if err != nil {
 		return launch.Plan{}, err
@@ -54,8 +61,12 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 		Arguments: request.Arguments, Overrides: l.slurmOverrides(d),
 		Env:   slices.Concat(loginVariables(site), submitted, []string{batch.JobVariable + "=" + l.Lease.Job}),
 		Umask: site.Login.Umask, Limits: site.Login.Limits,
-		IsDeferred: l.isDeferred(),
+		IsDeferred: l.isDeferred(), Task: task, Digest: l.Lease.Definition.Digest,
 	}}
+	if l.Lease.ForSlurm != nil {
+		s.Script.After = l.Lease.ForSlurm.After
+	}
+	s.Script.HasDependency = slurm.HasDependency(&s.Script)
 	findFiles(s)
 	l.createLogDirs(s.Logs)
 	l.Turn.SetNames(slurm.ScriptNames(&s.Script))
@@ -66,7 +77,7 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 	return plan, launch.WriteWrapper(r, batch.Program{
 		Args: args, Env: onNode, Srun: l.Wrapper.Srun,
 		JobScript: &batch.ScriptProgram{
-			Header: s.Script.Header, StartDir: s.Script.StartDir, IsInPlace: d.OwnSite().InPlace != nil,
+			Header: s.Script.Header, StartDir: s.Script.StartDir, IsInPlace: d.OwnSite().InPlace != nil, Task: task,
 			Submitted: slices.DeleteFunc(submitted, isOptionOfSbatch), RerunFiles: l.rerunFiles(d, argv, env),
 		},
 	})
@@ -157,10 +168,13 @@ func (l *Launch) rerunFiles(d *definition.Definition, argv, env []string) (files
 // slurmRequest returns what this job asks of sbatch. The definition must have such a table.
 func (l *Launch) slurmRequest(d *definition.Definition) definition.ScriptSlurm {
 	request := *d.OwnSite().Slurm
-	values, _ := l.Values(d, l.Lease.Parameters, false) // the preparation has checked all three
-	variables, _ := d.Environment(values)
-	argv, _ := d.Argv(values)
-	task := sbatch.TaskOf(slices.Concat(argv, variables))
+	if l.Lease.ForSlurm.IsTask() {
+		return request
+	}
+	task := l.signedTask(d)
+	if d.OwnSite().InPlace != nil {
+		task.Array, _ = l.arrayID(task.Array) // Prepare has checked the store
+	}
 
 	header, headerErr := sbatch.Parse(strings.Join(request.Header, "\n"))
 	arguments, _, err := sbatch.ParseArguments(request.Arguments, nil)

@@ -1,0 +1,77 @@
+package attempt
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"consort/agent/attempt/job"
+	"consort/agent/batch"
+	"consort/agent/journal"
+	"consort/shared/definition"
+	"consort/shared/wake"
+)
+
+// This file has what differs for a lease with siteapi.ForSlurm.
+
+// Array returns the id of the sweep if the attempt is a task of a Slurm array, and else "".
+func (a *Attempt) Array() string {
+	if a.job.Lease.ForSlurm.IsTask() {
+		return a.job.Lease.Sweep
+	}
+	return ""
+}
+
+// updateIntent tells the Tracker whether the attempt is still to be submitted.
+func (a *Attempt) updateIntent(isRunning bool) {
+	stage := a.stage()
+	intends := isRunning && a.job.Lease.ForSlurm != nil && (stage == journal.Leased || stage == journal.Submitting)
+	switch {
+	case intends && a.endIntent == nil:
+		a.endIntent = a.rt.Batch.Intend(a.job.Lease.Job, a.Array())
+	case !intends && a.endIntent != nil:
+		a.endIntent()
+		a.endIntent = nil
+	}
+}
+
+// noteArrayID keeps the id of a sweep's first array, which the tasks of its retries get too.
+func (a *Attempt) noteArrayID() error {
+	id, _, isTask := strings.Cut(a.batchJob().Ref().ID, "_")
+	if !isTask || a.Array() == "" {
+		return nil
+	}
+	return a.rt.Numbers.NoteArray(a.Array(), id)
+}
+
+// giveBack returns the lease of a job for which Slurm cannot keep the queue. The coordinators then keep it waiting.
+func (a *Attempt) giveBack(ctx context.Context, why error) error {
+	a.mu.Lock()
+	a.returnReason = why.Error()
+	a.isArrayRefused = errors.Is(why, batch.ErrNoArray)
+	a.beginRecall()
+	a.mu.Unlock()
+	return wake.Await(ctx, nil)
+}
+
+var errNeverSatisfied = errors.New("Slurm says that a dependency can never be satisfied") //lint:ignore ST1005 a name
+
+// endVainWait ends the wait of a job script that Slurm will never start. Only the coordinators can judge a dependency on
+// their own jobs, and can run the job after a retry of these.
+func (a *Attempt) endVainWait(ctx context.Context) error {
+	r := a.record()
+	forSlurm := a.job.Lease.ForSlurm
+	isOwnDependency := forSlurm == nil || forSlurm.After == nil && r.Slurm != nil && r.Slurm.Script.HasDependency
+	if !isOwnDependency && r.Recall == recallNone {
+		return a.giveBack(ctx, errNeverSatisfied)
+	}
+
+	if r.EndedByAgent == nil {
+		failure := job.Failf(definition.ClassUser, "%v (DependencyNeverSatisfied), so the job was cancelled", errNeverSatisfied)
+		if err := a.save(a.stage(), a.rt.Journal.Put, func(r *record) { r.EndedByAgent = failure }); err != nil {
+			return err
+		}
+	}
+	a.batchJob().Cancel()
+	return nil
+}
