@@ -67,7 +67,9 @@ type scriptRun struct {
 	unusedList string // see receive.Origin
 
 	sbatchWords      []string
-	isSbatch         bool // the command is "consort sbatch"
+	printsSlurmID    bool
+	whyNotAtOnce     string // see findObstacle
+	isSbatch         bool   // the command is "consort sbatch"
 	hasSaidDirectory bool
 	isNextRound      bool // an unchanged sweep in place gets a new version, only to start its failed rows again
 
@@ -350,6 +352,9 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	r.forgetContinuedOutput()
 	r.warnOfUnusedInput()
 	if err := r.applySlurmOptions(ctx); err != nil {
+		return err
+	}
+	if err := r.checkSlurmQueue(ctx); err != nil {
 		return err
 	}
 	r.applyScript()

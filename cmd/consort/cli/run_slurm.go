@@ -1,24 +1,15 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"consort/cmd/consort/cli/history"
-	"consort/shared/ids"
 	"consort/shared/lazyregexp"
-	"consort/shared/retry"
 	"consort/shared/sbatch"
-	"consort/shared/siteapi"
-	"consort/shared/userapi"
-	"consort/shared/uws"
 )
 
 // This file has what "consort run" does for the options of sbatch.
@@ -94,141 +85,4 @@ func (r *scriptRun) applySlurmOptions(ctx context.Context) error {
 		r.options = append(r.options, history.Option{Name: "name", Value: s.Sweep})
 	}
 	return nil
-}
-
-// trySlurm lets the site's sbatch judge a request that it will get much later, or never.
-func (r *scriptRun) trySlurm(ctx context.Context) error {
-	isDeferred := r.flags.dryRun || r.job.Settings.After != nil
-	if r.account.Slurm == nil || !isDeferred || slices.ContainsFunc(r.account.Sites, r.isAwaited) {
-		return nil
-	}
-
-	answer, err := r.askSite(ctx, r.script.SlurmTrial())
-	switch {
-	case err != nil:
-		r.news.Insistf("Warning: sbatch could not check the options: %v", err)
-	case answer.Refused:
-		return errors.New("sbatch: " + answer.Verdict)
-	case r.flags.dryRun || strings.Contains(answer.Verdict, "failure"):
-		r.news.Insistf("sbatch --test-only: %s", answer.Verdict)
-	}
-	return nil
-}
-
-// awaitSlurm returns the job that find returns, once Slurm has taken or refused it. It returns nil if that takes long.
-func (r *scriptRun) awaitSlurm(ctx context.Context, find func() (*userapi.Job, error)) *userapi.Job {
-	if r.account.Slurm == nil || r.job.Settings.After != nil || slices.ContainsFunc(r.account.Sites, r.isAwaited) {
-		return nil
-	}
-	reason := ""
-	for end := time.Now().Add(siteapi.SbatchPatience); time.Now().Before(end); {
-		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
-			return nil
-		}
-		job, err := find()
-		if err == nil && (lastAttempt(job).BatchID != "" || uws.Phase(job.Phase).Final()) {
-			return job
-		}
-		if err == nil && job.Reason != "" {
-			reason = " (" + job.Reason + ")"
-		}
-	}
-	r.notify("Slurm has not accepted the job yet%s. The job waits, and fails if Slurm refuses it permanently.", reason)
-	return nil
-}
-
-func lastAttempt(job *userapi.Job) userapi.Attempt {
-	if job == nil || len(job.Attempts) == 0 {
-		return userapi.Attempt{}
-	}
-	return job.Attempts[len(job.Attempts)-1]
-}
-
-// refusalOf returns why a job has never reached the batch queue, or nil. job may be nil.
-func refusalOf(job *userapi.Job) error {
-	if job == nil || job.Error == nil || lastAttempt(job).BatchID != "" {
-		return nil
-	}
-	return errors.New(job.Error.Message)
-}
-
-// sayDirectory tells the owner of a job script where to find its live files.
-func (r *scriptRun) sayDirectory(job *userapi.Job) {
-	a := lastAttempt(job)
-	if a.Directory == "" || r.hasSaidDirectory {
-		return
-	}
-	r.hasSaidDirectory = true
-	where := safeLine(ids.ShortSite(a.Site) + ":" + a.Directory)
-	if job.Row != "" {
-		r.notify("Task %s works in %s", safeLine(job.Row), where)
-	} else if a.BatchSystem == "slurm" && a.BatchID != "" {
-		r.notify("Slurm job %s works in %s", safeLine(a.BatchID), where)
-	} else {
-		r.notify("The job works in %s", where)
-	}
-}
-
-// sayAccepted reports the result of awaitSlurm. A command that waits prints the warnings at the end.
-func (r *scriptRun) sayAccepted(job *userapi.Job) {
-	r.sayDirectory(job)
-	if job != nil && !r.script.Switches["wait"] {
-		r.warnAll(job.Warnings())
-	}
-}
-
-// answerAsSbatch prints the id of a job or a sweep. It reports whether the command then waits for the end.
-func (r *scriptRun) answerAsSbatch(id string) (waits bool, err error) {
-	switch s := r.script; {
-	case s.Switches["parsable"]:
-		_, err = fmt.Fprintln(r.Out, safeLine(id))
-	case !s.Switches["quiet"]:
-		_, err = fmt.Fprintln(r.Out, "Submitted batch job", safeLine(id))
-	}
-
-	waits = r.script.Switches["wait"] && err == nil
-	if !waits && cmp.Or(r.script.Origin.InPlace, r.script.Origin.AtSite) == "" {
-		r.notify("The job runs in a copy of the project. Download its files with: consort run --attach %s", id)
-	}
-	return waits, err
-}
-
-// finishSbatchJob ends "consort sbatch" for a single job.
-func (r *scriptRun) finishSbatchJob(ctx context.Context, job *userapi.Job) error {
-	taken := r.awaitSlurm(ctx, func() (*userapi.Job, error) { return r.c.Job(ctx, job.ID) })
-	if err := refusalOf(taken); err != nil {
-		return err
-	}
-	r.sayAccepted(taken)
-
-	waits, err := r.answerAsSbatch(job.ID)
-	if !waits {
-		return err
-	}
-	return r.finishJob(ctx, job, &r.script.Origin)
-}
-
-// finishSbatchArray ends "consort sbatch" for an array. What Slurm refuses for one task, it refuses for all.
-func (r *scriptRun) finishSbatchArray(ctx context.Context, change *userapi.SweepChange) error {
-	name := r.asked.Sweep
-	findFirst := func() (*userapi.Job, error) {
-		row, err := findRow(ctx, r.c, name, strconv.Itoa(r.script.Array.Tasks[0]))
-		if err != nil || row.Job == "" {
-			return new(userapi.Job), err
-		}
-		return r.c.Job(ctx, row.Job)
-	}
-	if change.Jobs() == change.Sweep.Counts.Rows {
-		first := r.awaitSlurm(ctx, findFirst)
-		if err := refusalOf(first); err != nil {
-			return errors.Join(err, r.c.AbortSweep(ctx, name))
-		}
-		r.sayAccepted(first)
-	}
-
-	waits, err := r.answerAsSbatch(name)
-	if !waits {
-		return err
-	}
-	return r.finishRows(ctx, change, &r.script.Origin)
 }

@@ -324,6 +324,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 			Files: r.script.RowFiles(), Values: fieldValues(r.job.Fields), Settings: userapi.SettingTexts(r.job.Settings),
 			Replace: r.flags.replace, OnlyFailed: r.onlyFailed, Reuse: r.flags.reuse, Key: r.flags.key,
 			SweepLimits: readLimitFlags(r.cmd), Outdated: outdated, Sources: r.job.Sources,
+			OnlySlurmArray: r.needsSlurmArray(),
 		})
 		return err
 	})
@@ -344,6 +345,9 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	}
 	r.warnAll(change.Notes)
 	r.notify("Sweep %s: %s.", r.asked.Sweep, changeText(change))
+	if r.script.Array != nil && change.Jobs() > 0 && !change.Sweep.SlurmArray {
+		r.sayNoArray(change.NoSlurmArray)
+	}
 	if r.flags.replace && !r.again && change.Jobs() == 0 {
 		r.notify("No change was found, so no row runs again. To run the rows anyway, add --again.")
 	}

@@ -23,11 +23,13 @@ On the cluster, the job runs in the working directory. From another machine, it 
 or in the script's directory if you name the script as SITE:/path/job.slurm. Otherwise it runs in a copy of your project,
 and --wait or "consort run --attach ID" downloads its files.
 
-  --array=1-200%20         creates a sweep with one row for each task; the id is the name of that sweep
+  --array=1-200%20         is also a sweep with one row for each task; the id is the name of that sweep
   --dependency=afterok:ID  accepts the ids that this command prints, and Slurm's job ids
   --export=ALL,NAME        on the cluster, a job that runs in place gets the environment of your shell, as with sbatch;
                            otherwise ALL is a new login's environment, and only named variables come from your shell
   --parsable               prints only the id
+  --slurm-id               prints Slurm's id instead of Consort's, for squeue and sacct; fails if the job cannot become
+                           one Slurm job at once
   --test-only              asks the cluster's sbatch about the request, and submits nothing
   --wait                   waits for the job, and exits with the job's exit status
   --wrap=COMMAND           runs a shell command; without a script or --wrap, the script is read from standard input
@@ -37,7 +39,7 @@ You can also use long options of "consort run" that sbatch does not have, such a
 
 // sbatchFlags are the flags of Consort that "consort sbatch" takes. Plug-ins of Slurm use others, such as --image.
 var sbatchFlags = strings.Fields(`server token token-file site with without only-named fetch dir env secret conda packages yes resend
-	name replace only-failed again max-failures after label notify destruction`)
+	name replace only-failed again max-failures after label notify destruction slurm-id`)
 
 func (a *App) sbatchCommand() *cobra.Command {
 	cmd := command("sbatch [OPTIONS] SCRIPT [ARGUMENT...]", "Submit a job script as Slurm's sbatch does", sbatchHelp,
@@ -47,6 +49,7 @@ func (a *App) sbatchCommand() *cobra.Command {
 		cobra.ArbitraryArgs, func(cmd *cobra.Command, args []string) error {
 			r := a.newScriptRun()
 			r.isSbatch = true
+			r.cmd.Flags().BoolVar(&r.printsSlurmID, "slurm-id", false, "")
 			r.cmd.Use = cmd.CommandPath()
 			r.cmd.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: cmd.CommandPath()}
 			r.cmd.Flags().AddFlagSet(cmd.InheritedFlags())

@@ -49,8 +49,9 @@ func (r *scriptRun) awaitNamesakes(ctx context.Context) error {
 	}
 
 	if s.Array != nil && len(s.Array.Tasks) > 1 && !r.limitsToOneTask() && !isOptional {
-		r.insist("Warning: with --dependency=singleton, the tasks of this array run one at a time, because each " +
-			"task is a Slurm job of its own. To run them together, use --dependency=afterany:JOB instead.")
+		s.WithoutSlurmArray = append(s.WithoutSlurmArray, "Warning: with --dependency=singleton, the tasks of this "+
+			"array run one at a time, because each task is a Slurm job of its own. To run them together, use "+
+			"--dependency=afterany:JOB instead.")
 	}
 	job := singleton{
 		App: r.App, c: r.c, site: s.Account.Name, names: request.JobNames(s.Batch.JobName), settings: &r.job.Settings,
@@ -159,7 +160,7 @@ func (r singleton) findNamesakes(ctx context.Context) (found []string, _ error) 
 		if err != nil {
 			return nil, err
 		}
-		if isNamesake && sweep.Name != r.sweep {
+		if isNamesake && sweep.Name != r.sweep && !r.isArrayAt(ctx, r.c, &sweep, r.site) {
 			found = append(found, sweep.Name)
 		}
 	}

@@ -27,9 +27,8 @@ var differences = []struct {
 	{"", `^request Command=`, "`Command`"},
 	{"^login-shell/", `^variable BASH_FUNC__module_raw`, "`slurm_script`"}, // Modules looks at the name of the process
 	{"^standard-input/", `^variable SLURM_JOB_NAME=sbatch `, "`SLURM_JOB_NAME`"},
-	{"^array-", `^request Array`, "a Slurm job of its own"},
-	{"^array-step/", `^request Std(Out|Err)=`, "a Slurm job of its own"}, // scontrol does not fill in %3a
-	{"^after", `^variable SLURM_JOB_DEPENDENCY=`, "`SLURM_JOB_DEPENDENCY`"},
+	{"^array-.*/" + inCopy, `^request Array`, "a Slurm job of its own"},
+	{"^array-step/" + inCopy, `^request Std(Out|Err)=`, "a Slurm job of its own"}, // scontrol does not fill in %3a
 }
 
 func TestDifferencesAreInManual(t *testing.T) {
@@ -57,15 +56,19 @@ func needHabitCluster(t *testing.T) {
 func TestHabits(t *testing.T) {
 	needHabitCluster(t)
 	t.Parallel()
-	c := newHabitCluster(t, nil)
+	onEachSlurm(t, keepsHabits)
+}
 
+func keepsHabits(t *testing.T, c *cluster) {
 	var running sync.WaitGroup // t.Parallel would allow too few at a time
 	running.Go(func() {
 		t.Run("manual", func(t *testing.T) { c.laptop.in(t).followPage(ownSitePage) })
 	})
 	running.Go(func() { t.Run("refusals", c.refusesAtOnce) })
 	if !testenv.SoakTier() {
-		for name, way := range map[string]string{"plain": onCluster, "afterok": withChdir, "array-range": inCopy} {
+		for name, way := range map[string]string{
+			"plain": onCluster, "afterok": withChdir, "array-range": inCopy, "array-step": onCluster,
+		} {
 			running.Go(func() { c.compareHabit(t, readHabits(t, name)[0], []string{way}) })
 		}
 		running.Wait()
@@ -104,7 +107,7 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	const submit = "cd ~/turns; consort sbatch --wrap true "
 	ada.ok("mkdir ~/turns")
 	idOf := func(options string) string { return ada.ok(submit + options + " --parsable 2>~/turns.said") }
-	held := idOf("--hold -J held")
+	held := ada.ok("cd ~/turns; consort run --detach --sbatch=--hold true 2>~/turns.said") // Slurm cannot wait for a copy
 	waiting := ada.ok("export SBATCH_JOB_NAME=fit_z0.5; " + submit + "--parsable 2>/dev/null -d afterok:" + held)
 	other := idOf("-J fit_z0.7 -d afterok:" + held)
 	array := idOf("-J fit_z0.5 --array=1-2 --name turns -d afterok:" + held)
@@ -119,8 +122,9 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	const tryArray = submit + "--test-only -J fit_z0.7 --array=1-2 -d singleton"
 	advice := "--after afterany:" + otherArray + " --after afterany:" + other
 	ada.ok(tryArray, advice)
-	ada.ok(tryArray+" "+advice, "!cannot wait", "run one at a time")
-	ada.ok(tryArray+" --array=1-2%1", "!run one at a time")
+	ada.ok(tryArray+" "+advice, "!cannot wait", "!run one at a time")
+	ada.ok(tryArray+" --max-failures 1 "+advice, "run one at a time")
+	ada.ok(tryArray+" --max-failures 1 --array=1-2%1", "!run one at a time")
 	ada.ok(tryArray+",aftercorr:"+otherArray, advice)
 	ada.ok(submit+"--test-only -J fit_z0.7 -d 'singleton?afterok:1'", advice)
 	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!cannot wait")

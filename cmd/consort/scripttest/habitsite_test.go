@@ -15,10 +15,25 @@ import (
 // newHabitCluster returns a cluster with room for many jobs. Both users have connected it as the site tycho. The home
 // directory is on a local disk if nfs is nil.
 func newHabitCluster(t *testing.T, nfs *sitetest.SharedFS) *cluster {
-	options := slurmtest.Options{Cores: 64, Lines: []string{
+	return newHabitClusterOf(t, "", nfs)
+}
+
+// onEachSlurm runs a test at the installed Slurm, and in the soak also at Slurm 24.11.
+func onEachSlurm(t *testing.T, test func(*testing.T, *cluster)) {
+	for _, s := range []struct{ name, suite string }{{"installed", ""}, {"24.11", "trixie"}} {
+		t.Run(s.name, func(t *testing.T) {
+			testenv.SoakExcept(t, s.name, "installed")
+			test(t, newHabitClusterOf(t, s.suite, nil))
+		})
+	}
+}
+
+func newHabitClusterOf(t *testing.T, suite string, nfs *sitetest.SharedFS) *cluster {
+	programs := publicPrograms(t)
+	options := slurmtest.Options{Suite: suite, Cores: 64, Lines: []string{
 		"FirstJobId=" + firstJobID, "PropagateResourceLimits=ALL", "SelectTypeParameters=CR_Core", "DefMemPerCPU=200",
 		"MinJobAge=600", "KillWait=20", "SlurmdTimeout=300", "MessageTimeout=60", "JobAcctGatherFrequency=task=30",
-		"TaskProlog=" + publicProlog(t),
+		"TaskProlog=" + programs + "/task-prolog", "MailProg=" + programs + "/mail", "MaxArraySize=5001",
 	}}
 	if nfs != nil {
 		options.Daemons = nfs.Enter(sitetest.Node)
@@ -40,12 +55,15 @@ func newHabitCluster(t *testing.T, nfs *sitetest.SharedFS) *cluster {
 		runuser -u `+sitetest.Account+` -- mkdir -p "$2/study/work"`,
 		c.Dir, testenv.RepositoryPath("."), home)
 
-	programs := testenv.Build{Failpoints: true}.Programs(t).CopyTo(t, c.Dir+"/programs")
-	node := coordtest.New(t, func(cfg *coordinator.Config) { cfg.AgentProgram = programs.Agent })
+	own := testenv.Build{Failpoints: true}.Programs(t).CopyTo(t, c.Dir+"/programs")
+	node := coordtest.New(t, func(cfg *coordinator.Config) { cfg.AgentProgram = own.Agent })
 	server := []string{"CONSORT_SERVER=" + node.URL, "CONSORT_TOKEN=" + coordtest.Alice}
 	c.laptop = c.account(t, "nobody", "nogroup", c.Dir+"/laptop", server...)
 	c.ada = c.account(t, sitetest.Account, sitetest.Account, home, server...)
 	c.ada.env = append(c.ada.env, "SLURM_CONF="+c.ConfFile, "SHELL=/bin/bash")
+	if suite != "" {
+		c.ada.env = append(c.ada.env, "PATH="+c.Dir+"/bin:"+c.ada.ok("echo $PATH"))
+	}
 	t.Cleanup(func() { _ = c.ada.command(context.Background(), stopAgents).Run() })
 
 	c.ada.ok(`cp -r ` + c.Dir + `/habits/home/* ~
@@ -55,8 +73,8 @@ func newHabitCluster(t *testing.T, nfs *sitetest.SharedFS) *cluster {
 	return c
 }
 
-// publicProlog returns a copy of the TaskProlog that every account can run.
-func publicProlog(t *testing.T) string {
+// publicPrograms returns a directory with copies of TaskProlog and MailProg that every account can run.
+func publicPrograms(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "prolog")
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +87,7 @@ func publicProlog(t *testing.T) string {
 	if err := os.CopyFS(dir, os.DirFS("testdata/habits/home/bin")); err != nil {
 		t.Fatal(err)
 	}
-	return dir + "/task-prolog"
+	return dir
 }
 
 // in returns the user for a subtest.

@@ -53,12 +53,8 @@ func (s *Script) readArray(context.Context) error {
 		return s.job.refuse(*o, err)
 	}
 
-	if err := s.checkArrayID(*o); err != nil {
+	if err := s.checkArray(*o); err != nil {
 		return err
-	}
-	if mail := s.job.find("mail-type"); mail != nil && !mailsEachOrNone.MatchString(mail.Value) {
-		s.Notef("Warning: Slurm sends an email only for the last task, and not for the array as a whole. To get " +
-			"one email for the whole array, add --notify mail.")
 	}
 
 	id := strconv.Itoa(leastArrayID + rand.IntN(arrayIDs))
@@ -79,22 +75,34 @@ func (s *Script) readArray(context.Context) error {
 	return s.Rows.addAxis(len(tasks.cells), tasks)
 }
 
-// checkArrayID looks for ways in which the id of an array would be taken for one of Slurm.
-func (s *Script) checkArrayID(o sbatch.Option) error {
+// MayBeSlurmArray reports whether the tasks become one array in Slurm, unless the server or Slurm finds an obstacle.
+func (s *Script) MayBeSlurmArray() bool {
+	a := s.Account
+	return s.job.isJobScript && a.InPlace != nil && FindSite(a.Sites, a.Name).SlurmKeepsQueue
+}
+
+// checkArray looks for what would go wrong if each task were a Slurm job of its own.
+func (s *Script) checkArray(o sbatch.Option) error {
 	if s.Sweep != "" && strings.Trim(s.Sweep, "0123456789_+") == "" {
 		return s.job.refuse(o, "the array's --name must contain a letter, because --dependency would mistake a "+
 			"number for a Slurm job id")
 	}
 
 	text := notForSlurm.ReplaceAllString(string(s.job.text)+"\n"+strings.Join(s.Words, "\n"), "")
-	if waitsForArray.MatchString(text) {
+	s.NeedsSlurmArray = waitsForArray.MatchString(text)
+	if s.NeedsSlurmArray && !s.MayBeSlurmArray() {
 		return s.job.refuse(o, "the script makes another job depend on $"+sbatch.ArrayIDVariable+
 			", but Slurm does not know that id and would not wait. Submit the dependent job yourself with: consort "+
 			"sbatch --dependency=afterok:ID")
 	}
 	if strings.Contains(text, sbatch.ArrayIDVariable) && callsSlurm.MatchString(text) {
-		s.Warnf("Warning: Slurm's commands do not know the id in $%s, so a job that depends on it will not wait. "+
-			"Use $SLURM_JOB_ID for one task, and Consort's commands for the whole array.", sbatch.ArrayIDVariable)
+		s.WithoutSlurmArray = append(s.WithoutSlurmArray, "Warning: Slurm's commands do not know the id in $"+
+			sbatch.ArrayIDVariable+", so a job that depends on it will not wait. Use $SLURM_JOB_ID for one task, and "+
+			"Consort's commands for the whole array.")
+	}
+	if mail := s.job.find("mail-type"); mail != nil && !mailsEachOrNone.MatchString(mail.Value) {
+		s.WithoutSlurmArray = append(s.WithoutSlurmArray, "Warning: Slurm sends an email only for the last task, and "+
+			"not for the array as a whole. To get one email for the whole array, add --notify mail.")
 	}
 	return nil
 }

@@ -116,7 +116,11 @@ type Script struct {
 	RunLimit int64 // seconds
 	Label    string
 	Array    *sbatch.Array
-	After    []string        // see setting.Values
+	After    []string // see setting.Values
+	// For an array: whether its script fails unless Slurm knows the array, and the warnings for that case.
+	NeedsSlurmArray   bool
+	WithoutSlurmArray []string
+
 	Switches map[string]bool // the options that are about the command sbatch, such as "wait"
 
 	job            jobScript
