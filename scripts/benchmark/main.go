@@ -46,6 +46,7 @@ var sections = []section{
 	{"federation/turns", "three sites that are free in turn, compared with each alone and the ideal", measureTurns},
 	{"federation/far", "jobs of 2 s at a new site with a round trip of 250 ms", measureDistantSite},
 	{"federation/wait", "the starts of 32 packed rows when each batch job waits 30 s", measureOneWait},
+	{"centre/array", "an array of 500 trivial tasks with consort sbatch, compared with sbatch", measureArray},
 	{"centre/idle", "Slurm commands, file calls and wake-ups of a personal agent without jobs", measureRestingAgent},
 	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"packages", "the first and later jobs of a code with packages, compared with micromamba", measurePackages},

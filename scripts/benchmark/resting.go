@@ -16,6 +16,9 @@ import (
 	"consort/shared/retry"
 )
 
+// centreSettings give Slurm 24.11, with its limit on the rate of requests.
+var centreSettings = []string{"SUITE=trixie", "EXTRA=SlurmctldParameters=rl_enable"}
+
 // slurmCommand matches the start of one of Slurm's commands in the output of strace.
 var slurmCommand = regexp.MustCompile(
 	`execve\("[^"]*/(sinfo|scontrol|squeue|sacct|sacctmgr|sstat|scrontab|sbatch|scancel)"`)
@@ -23,8 +26,7 @@ var slurmCommand = regexp.MustCompile(
 // measureRestingAgent measures what a personal agent costs the centre after its last job has ended.
 func measureRestingAgent(ctx context.Context, b *bench) (err error) {
 	t := &trial{bench: b, work: work{rows: 1}, isPersonal: true}
-	settings := []string{"SUITE=trixie", "EXTRA=SlurmctldParameters=rl_enable"} // Slurm 24.11
-	t.sites = []sitePlan{{name: "own", cores: 4, settings: settings}}
+	t.sites = []sitePlan{{name: "own", cores: 4, settings: centreSettings}}
 	defer func() { err = errors.Join(err, t.tearDown()) }()
 	if err := t.setUp(ctx); err != nil {
 		return err
