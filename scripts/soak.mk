@@ -99,10 +99,10 @@ soak-world:
 soak-reads:
 	$(SOAK) -run TestReads ./cmd/consort/scripttest -soak -reads-seed $(SEED) -reads-projects 10 $(ARGS)
 soak-habits:
-	$(SOAK) -run TestHabits ./cmd/consort/scripttest -soak $(ARGS)
+	$(SOAK) -run 'TestHabits|TestSlurmKeepsQueue|TestLargeArray' ./cmd/consort/scripttest -soak $(ARGS)
 soak-scripts:
-	$(SOAK) -skip 'TestReads|TestHabits|TestMemoryOfProvenance|TestCompiledPackages' ./cmd/consort/scripttest \
-		-soak -parallel 4 $(ARGS)
+	$(SOAK) -skip 'TestReads|TestHabits|TestSlurmKeepsQueue|TestLargeArray|TestMemoryOfProvenance|TestCompiledPackages' \
+		./cmd/consort/scripttest -soak -parallel 4 $(ARGS)
 
 # Neither Debian nor conda-forge has this S3 server.
 $(TOOLS)/versitygw:

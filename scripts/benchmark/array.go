@@ -23,6 +23,8 @@ func measureArray(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 
+	cluster := t.clusters[0]
+	programs := filepath.Join(cluster.state, "bin")
 	options := func(name string) []string {
 		return []string{
 			"--job-name=" + name, fmt.Sprint("--array=1-", tasks), "--mem=64M", "--time=5", "--output=/dev/null",
@@ -30,7 +32,7 @@ func measureArray(ctx context.Context, b *bench) (err error) {
 		}
 	}
 	direct, err := t.timeTasks("direct", tasks, func() error {
-		_, err := t.clusters[0].run(ctx, append([]string{"sbatch", "--wait"}, options("direct")...)...)
+		_, err := cluster.run(ctx, append([]string{filepath.Join(programs, "sbatch"), "--wait"}, options("direct")...)...)
 		return err
 	})
 	if err != nil {
@@ -47,7 +49,8 @@ func measureArray(ctx context.Context, b *bench) (err error) {
 	}
 	whole := time.Since(begun)
 
-	ids, err := t.clusters[0].run(ctx, "squeue", "--noheader", "--states=all", "--name=consort", "--format=%F")
+	ids, err := cluster.run(ctx, filepath.Join(programs, "squeue"),
+		"--noheader", "--states=all", "--name=consort", "--format=%F")
 	if err != nil {
 		return err
 	}
