@@ -12,6 +12,8 @@ import (
 	"consort/shared/wake"
 )
 
+func TestMain(m *testing.M) { testenv.Main(m).Run() }
+
 func TestSleep(t *testing.T) {
 	const usual, atRest, eventAfter = time.Second, time.Minute, 10 * time.Second
 	for name, c := range map[string]struct {

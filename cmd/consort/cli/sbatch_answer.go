@@ -265,7 +265,10 @@ func (r *scriptRun) awaitArray(ctx context.Context, change *userapi.SweepChange)
 		}
 		return r.c.Job(ctx, row.Job)
 	})
-	if err := cmp.Or(refusalOf(taken), r.askSlurmLate(ctx, taken)); err != nil || !change.Sweep.SlurmArray {
+	if err := refusalOf(taken); err != nil {
+		return nil, err
+	}
+	if err := r.askSlurmLate(ctx, taken); err != nil || !change.Sweep.SlurmArray {
 		return taken, err
 	}
 
