@@ -159,7 +159,7 @@ var (
 	arrayID     = regexp.MustCompile(`variable SLURM_ARRAY_JOB_ID=(\d+)`)
 	startDir    = regexp.MustCompile(`request WorkDir=(\S+)`)
 	moment      = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:]{8}`)
-	otherNumber = regexp.MustCompile(`(RunTime=|_PID=|_PORT=|Sid=[^:]*:)[\d:]+`)
+	otherNumber = regexp.MustCompile(`(RunTime=|_TIME=|_PID=|_PORT=|Sid=[^:]*:)[\d:]+`)
 
 	// Slurm sends SIGCONT after a signal, and complains in the log if the script has exited before that.
 	lateSignal = regexp.MustCompile(`slurmstepd\S*: error: _handle_signal_container: failed signal 18 .*?No such process\\n`)

@@ -29,6 +29,7 @@ var differences = []struct {
 	{"^standard-input/", `^variable SLURM_JOB_NAME=sbatch `, "`SLURM_JOB_NAME`"},
 	{"^array-.*/" + inCopy, `^request Array`, "a Slurm job of its own"},
 	{"^array-step/" + inCopy, `^request Std(Out|Err)=`, "a Slurm job of its own"}, // scontrol does not fill in %3a
+	{"^after", `^variable SLURM_JOB_DEPENDENCY=`, "`SLURM_JOB_DEPENDENCY`"},       // the first job may have ended already
 }
 
 func TestDifferencesAreInManual(t *testing.T) {
@@ -126,7 +127,7 @@ func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
 	ada.ok(tryArray+" --max-failures 1 "+advice, "run one at a time")
 	ada.ok(tryArray+" --max-failures 1 --array=1-2%1", "!run one at a time")
 	ada.ok(tryArray+",aftercorr:"+otherArray, advice)
-	ada.ok(submit+"--test-only -J fit_z0.7 -d 'singleton?afterok:1'", advice)
+	ada.ok(submit+"--test-only -J fit_z0.7 -d 'singleton?afterany:1'", advice)
 	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!cannot wait")
 	ada.ok("cd ~/turns; consort run --dry-run --sbatch=-Jfit_z0.7 --sbatch=-dsingleton --key k true", "another --key and "+advice)
 
