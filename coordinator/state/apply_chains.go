@@ -117,6 +117,7 @@ func (t *tx) resolveJob(c *command.ResolveJob) *command.Result {
 
 	before, after := j, proto.CloneOf(j)
 	after.SourcesReadUs = c.ReadUs
+	after.Site = "" // it has one only if Slurm could not wait for it, and then its code has not started there
 	switch {
 	case c.Failure != "":
 		t.failUnstarted(after, c.Failure, c.FailedBy)

@@ -43,7 +43,6 @@ func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
 		spec := t.spec(j.Id)
 		j.LeftToSlurm = nil
 		j.Waiting = true
-		j.Site = "" // the code cannot have started there
 		j.Awaits = awaitedSources(spec.Inputs, spec.After)
 	}
 }

@@ -63,4 +63,7 @@ func TestReturnedJobWaitsAgain(t *testing.T) {
 	if j := w.phase(second.Id, "QUEUED"); !j.Waiting || j.LeftToSlurm != nil || len(j.Awaits) != 1 {
 		t.Errorf("the returned job is %v, want it to wait for the first job", j)
 	}
+	if open := w.s.OpenAttempts(""); len(open) > 0 {
+		t.Errorf("the open attempts are %v, want none", open)
+	}
 }

@@ -116,6 +116,7 @@ func (s *Service) retry(
 		return nil, err
 	}
 	change.Notes = append(change.Notes, doubts...)
+	change.Notes = append(change.Notes, s.notesOnRetry(old.Record, len(n.rows))...)
 	return change, s.save(ctx, p, n, change)
 }
 

@@ -16,7 +16,10 @@ import (
 
 // This file decides whether a sweep is an array in Slurm; see apply_slurm.go in package state.
 
-const overJobLimit = "it has more tasks than your limit of jobs allows at present"
+const (
+	singleTasksNote = "tasks are submitted as Slurm jobs of their own: "
+	overJobLimit    = "the array has more tasks than your limit of jobs allows"
+)
 
 // chooseArray makes a new sweep a Slurm array if it can be one. A stored sweep stays what it is.
 func (s *Service) chooseArray(p auth.Principal, n *saving, r *userapi.SubmitSweep, change *userapi.SweepChange) error {
@@ -30,6 +33,8 @@ func (s *Service) chooseArray(p auth.Principal, n *saving, r *userapi.SubmitSwee
 		change.NoSlurmArray = why
 	case !n.old.Record.SlurmArray:
 		why = cmp.Or(n.old.Record.NoSlurmArray, "it was not created as one")
+	default:
+		change.Notes = append(change.Notes, s.notesOnRetry(n.old.Record, len(n.rows))...)
 	}
 	if r.OnlySlurmArray && why != "" {
 		return fmt.Errorf("%w: the sweep %s cannot be one array in Slurm, because %s", command.ErrInvalid, n.name, why)
@@ -91,6 +96,14 @@ func (f *feeder) checkArrayFits(ctx context.Context, r *state.Sweep) error {
 	}
 	_, err = f.do(ctx, &command.ChangeSweep{Id: r.Id, NoSlurmArray: overJobLimit})
 	return cmp.Or(err, command.ErrChanged)
+}
+
+// notesOnRetry warns if so many tasks of a Slurm array run again that checkArrayFits will end the array.
+func (s *Service) notesOnRetry(old *state.Sweep, rows int) []string {
+	if _, room := s.roomOf(old.Owner); old.SlurmArray && int64(rows) > room {
+		return []string{singleTasksNote + overJobLimit}
+	}
+	return nil
 }
 
 // holdNotes is recallNotes for a Slurm array, whose tasks stay in Slurm's queue.

@@ -160,6 +160,9 @@ func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
 		return view, err
 	}
 	view.Notes = append(view.Notes, recalls...)
+	if view.NoSlurmArray != "" {
+		view.Notes = append(view.Notes, singleTasksNote+view.NoSlurmArray)
+	}
 
 	sources, _, err := s.Chain(p, r)
 	for _, source := range sources {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -199,6 +200,11 @@ func (a *App) reportJobsOf(ctx context.Context, c *userapi.Client, user string, 
 		a.notify("Waiting or running jobs of %s: %d. Queued jobs wait until the user is enabled again; jobs that "+
 			"are already at a site continue.", user, account.UsedJobs)
 		a.notify("To abort them all: consort job abort --owner %s", a.system.quote(user))
+		hasOwnJobs := func(s userapi.Site) bool { return s.Owner == user && s.Running != nil && *s.Running > 0 }
+		if list, err := c.Sites(ctx); err == nil && slices.ContainsFunc(list.Sites, hasOwnJobs) {
+			a.insist("Warning: jobs at a personal site of %s keep running even then, because its agent cannot connect. "+
+				"To cancel them, abort them while the user is enabled.", user)
+		}
 	case account.UsedJobs > 0:
 		a.notify("Waiting or running jobs of %s: %d. Queued jobs can start again.", user, account.UsedJobs)
 	}

@@ -96,9 +96,11 @@ func retriesDownChain(u *user) {
 	u.until("squeue -h -n first | grep -q .")
 	u.ok("scontrol release name=first")
 	u.until(in + "[ \"$(xargs <order)\" = '2 3 3' ]")
+	u.ok("! grep adopt=true ~/.consort/*/*/agent.log")
 }
 
 func mailsLikeSlurm(u *user) {
+	u.ok("mkdir ~/10%sample; cd ~/10%sample; consort sbatch --wait --array=1 --wrap 'echo log'; cat slurm-*_1.out", "\nlog")
 	in := inDir("mail")
 	const job = ` -J mail --wait --array=1-3 --mail-type=END,FAIL --wrap '[ $SLURM_ARRAY_TASK_ID != 2 ]' --mail-user=$PWD/`
 	u.ok(in+"chmod 777 .; ! $REAL"+job+"slurm; ! consort sbatch"+job+"consort", "!Warning")

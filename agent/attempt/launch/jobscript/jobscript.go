@@ -169,12 +169,12 @@ func (l *Launch) rerunFiles(d *definition.Definition, argv, env []string) (files
 func (l *Launch) slurmRequest(d *definition.Definition) definition.ScriptSlurm {
 	request := *d.OwnSite().Slurm
 	if l.Lease.ForSlurm.IsTask() {
+		if len(request.Header) > 0 && request.Header[0] == defaultLogOfTask {
+			request.Header = request.Header[1:]
+		}
 		return request
 	}
-	task := l.signedTask(d)
-	if d.OwnSite().InPlace != nil {
-		task.Array, _ = l.arrayID(task.Array) // Prepare has checked the store
-	}
+	task := l.signedTask(d) // so a retry does not overwrite the logs of an earlier array in Slurm
 
 	header, headerErr := sbatch.Parse(strings.Join(request.Header, "\n"))
 	arguments, _, err := sbatch.ParseArguments(request.Arguments, nil)

@@ -13,6 +13,10 @@ import (
 // This file has what differs for the task of an array. Its variables are in its definition, so that they stay the same in
 // a retry of a few tasks, and where each task is a Slurm job of its own. Only the id of the array comes from Slurm.
 
+// defaultLogOfTask is what the client adds for tasks that are jobs of their own. In an array, Slurm's own default is the
+// same, and also works in a directory whose path has a "%".
+const defaultLogOfTask = "#SBATCH --output=slurm-%A_%a.out"
+
 func (l *Launch) signedTask(d *definition.Definition) sbatch.Task {
 	values, _ := l.Values(d, l.Lease.Parameters, false) // the preparation has checked all three
 	variables, _ := d.Environment(values)
