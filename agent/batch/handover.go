@@ -141,6 +141,10 @@ func (t *Tracker) nextHandOver() (next *handing, left time.Duration) {
 			continue
 		}
 
+		if script.Task != "" && !t.checkEarlierArrays(ready) {
+			continue
+		}
+
 		next = &handing{members: sameRequest(ready), order: order}
 		var err error
 		next.conditions, err = t.conditionsOf(next.members)

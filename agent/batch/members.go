@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"consort/shared/failpoint"
@@ -58,12 +57,7 @@ func (t *Tracker) membersOf(name string) []member {
 func (t *Tracker) byJob(list []Status) map[string][]Status {
 	byName := make(map[string][]Status, len(list))
 	arrays, byID := map[string][]member{}, map[string]Status{}
-	for _, s := range list {
-		if strings.HasPrefix(s.Name, tasksPrefix) {
-			name := t.nameOfTask(s)
-			byName[name] = append(byName[name], s)
-			continue
-		}
+	for _, s := range t.nameTasks(list, byName) {
 		if t.arraySystem == nil || s.Index < 1 || !IsArrayName(s.Name) {
 			byName[s.Name] = append(byName[s.Name], s)
 			continue

@@ -47,8 +47,9 @@ type taskArray struct {
 	retryAt time.Time // after an error of Steer
 
 	// The tracker's mu guards these; see removeEndedArrays.
-	checkedAt time.Time // when its tasks were last looked for
-	isUnused  bool      // then none was left, and the queue has not listed the array since
+	checkedAt time.Time         // when its tasks were last looked for
+	isUnused  bool              // then none was left, and the queue has not listed the array since
+	alive     map[string]Status // by task: those that the last answer of the queue had as waiting or running
 }
 
 const tasksPrefix = "consort-tasks-"
@@ -157,16 +158,61 @@ func (t *Tracker) forgetTasks(name string) {
 	delete(t.handed.arrays, name)
 }
 
-// nameOfTask returns the Spec.Name of a task in the queue's answer, or the name that it has there.
-func (t *Tracker) nameOfTask(s Status) string {
+// nameTasks gives the tasks in the queue's answer the names of their Specs, and returns the other jobs.
+func (t *Tracker) nameTasks(list []Status, byName map[string][]Status) (others []Status) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_, task, _ := strings.Cut(s.ID, "_")
-	if a := t.handed.arrays[s.Name]; a != nil {
-		a.isUnused = false
-		return cmp.Or(a.Members[task].Name, s.Name)
+	for _, a := range t.handed.arrays {
+		a.alive = map[string]Status{}
 	}
-	return s.Name
+	for _, s := range list {
+		a := t.handed.arrays[s.Name]
+		if a == nil {
+			others = append(others, s)
+			continue
+		}
+		_, task, _ := strings.Cut(s.ID, "_")
+		name := cmp.Or(a.Members[task].Name, s.Name)
+		byName[name] = append(byName[name], s)
+		a.isUnused = false
+		if s.State != Ended && s.State != Ending {
+			a.alive[task] = s
+		}
+	}
+	return others
+}
+
+// checkEarlierArrays refuses the retry of each task that its owner has requeued in an earlier array, because the two runs
+// would share their directory. It reports whether all other tasks can be submitted now. The caller holds mu.
+func (t *Tracker) checkEarlierArrays(ready []*submission) (maySubmit bool) {
+	sweep, arrived := ready[0].job.spec.JobScript.Sweep, ready[0].arrived
+	maySubmit = true
+	for _, a := range t.handed.arrays {
+		if a.Sweep != sweep {
+			continue
+		}
+		if t.lastQuery.Before(arrived) {
+			if t.handed.listWanted.Before(arrived) {
+				t.handed.listWanted = arrived
+				wake.Up(t.queryWanted)
+			}
+			return false
+		}
+		for _, s := range slices.Clone(ready) {
+			task := s.job.spec.JobScript.Task
+			if other, isAlive := a.alive[task]; isAlive && a.Members[task].Name != s.job.spec.Name {
+				err := fmt.Errorf("%w: this task is still in Slurm's queue as %s, for example after scontrol requeue; "+
+					"wait for its end, or cancel it", ErrRejected, other.ID)
+				t.deliverAll([]*submission{s}, Result{Err: err})
+				maySubmit = false
+			}
+		}
+		if !maySubmit {
+			wake.Up(t.handOverWanted)
+			return false
+		}
+	}
+	return true
 }
 
 // steering is a change of an array in Slurm.

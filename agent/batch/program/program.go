@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -57,6 +58,9 @@ type Command struct {
 	IsSubmit bool      // it has more time
 	StopAt   string    // the command is killed when it writes this to standard error; empty: never
 
+	// EndsWithAgent kills the command if the agent dies, so that it cannot act after the next agent has looked for its result.
+	EndsWithAgent bool
+
 	Starter []string // runs in place of Name, with Args as its last arguments
 	Dir     string   // empty: that of the agent
 	OnlyEnv []string // replaces all other variables, unless it is nil
@@ -93,6 +97,11 @@ func (r Runner) Run(ctx context.Context, c Command) Answer {
 		cmd.Env = c.OnlyEnv
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a site may have scripts in place of the commands
+	if c.EndsWithAgent {
+		runtime.LockOSThread() // the kernel watches the thread that has started the command
+		defer runtime.UnlockOSThread()
+		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = min(limit, 10*time.Second) // on a busy node, the agent can be late with reading the answer
 

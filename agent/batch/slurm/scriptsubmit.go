@@ -60,6 +60,7 @@ func (s *System) runAsOwner(ctx context.Context, script *batch.JobScript, comman
 	ofAgent, _ := exec.LookPath("sbatch") // the shell reports a missing command
 	return s.runner.Run(ctx, program.Command{
 		Name: "sbatch", Args: args, IsSubmit: true, StopAt: "retrying",
+		EndsWithAgent: true, // a second batch job would not run the script, but Slurm would empty its log
 		Starter: []string{
 			"/bin/bash", "-p", "-c", asAfterLogin, "sbatch", script.Umask, strings.Join(script.Limits, "\n"),
 			cmp.Or(ofAgent, "sbatch"),

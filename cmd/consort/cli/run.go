@@ -230,6 +230,10 @@ func (r *scriptRun) checkSingleJob() error {
 	repeats := f.replace || r.onlyFailed
 	describesSweep := r.asked.Sweep != "" || f.columns != nil || readLimitFlags(r.cmd) != userapi.SweepLimits{}
 	if len(f.each) == 0 && f.rows == "" && (repeats || describesSweep) {
+		if r.isSbatch {
+			return usageError(r.cmd, "--name, --again, --only-failed and --max-failures apply only to an array: add "+
+				"--array; to name a single job, use --job-name")
+		}
 		return usageError(r.cmd, "these options apply only to a sweep: add --each NAME=VALUES or --rows FILE; to "+
 			"name a single job, use --label")
 	}

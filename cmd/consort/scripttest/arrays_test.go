@@ -29,7 +29,7 @@ func keepsQueue(t *testing.T, c *cluster) {
 	for name, test := range map[string]func(*user){
 		"retry": retriesArray, "pause": pausesArray, "chain": retriesDownChain, "mail": mailsLikeSlurm,
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
-		"files": placesFilesInTurn,
+		"files": placesFilesInTurn, "requeue": refusesRequeuedTask,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
@@ -44,7 +44,7 @@ func keepsQueue(t *testing.T, c *cluster) {
 	t.Run("without the agent", func(t *testing.T) { runsWithoutAgent(c.ada.in(t)) })
 	for name, hook := range map[string]string{
 		"before": `kill -9 ` + agentPID + `; exit 1`,
-		"during": `trap '' PIPE TERM HUP; kill -9 ` + agentPID + `; setsid $REAL "$@" >/dev/null 2>&1`,
+		"during": `setsid $REAL "$@" >/dev/null 2>&1 & kill -9 ` + agentPID,
 		"after":  `$REAL "$@" >/dev/null; kill -9 ` + agentPID,
 	} {
 		t.Run("killed "+name, func(t *testing.T) {
@@ -159,6 +159,15 @@ func followsSameRows(u *user) {
 	u.until("squeue -h -n reduce | grep -q .")
 	u.ok("scontrol release name=reduce")
 	u.until(in + "[ \"$(sort ran | xargs)\" = '1 2 3' ]")
+}
+
+func refusesRequeuedTask(u *user) {
+	in := inDir("requeue")
+	u.want(1, in+`consort sbatch --slurm-id --parsable --wait --name requeue --array=1-2 \
+		--wrap 'echo $SLURM_ARRAY_TASK_ID >>ran; test -e fixed' >id`)
+	u.ok(in+"touch fixed; scontrol requeuehold $(cat id)_1; ! consort sweep retry requeue --wait", "still in Slurm's queue")
+	u.ok(in + "sort ran | xargs | grep -x '1 2 2'; scontrol update jobid=$(cat id)_1 starttime=now; scontrol release $(cat id)_1")
+	u.until(in + "sort ran | xargs | grep -x '1 1 2 2'")
 }
 
 func placesFilesInTurn(u *user) {
