@@ -20,8 +20,8 @@ import (
 	"consort/shared/filelist"
 )
 
-// Life is how long the files of a number stay without any use. The agent does not learn of a job that ends before its
-// lease, nor of a sweep that nobody will retry.
+// Life is how long the files of a number stay without any use. Nobody learns of a sweep that will not be retried, and
+// no later command may come to read a Note.
 const Life = 90 * 24 * time.Hour
 
 const (

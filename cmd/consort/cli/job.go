@@ -426,12 +426,15 @@ func (a *App) jobAbortCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		var aborted []string
 		for _, job := range jobs {
 			if err := c.Abort(ctx, job.Ref()); err != nil {
 				return fmt.Errorf("job %s: %w", job.ID, err)
 			}
 			a.notify("Job %s has ended.", job.ID)
+			aborted = append(aborted, job.ID)
 		}
+		a.tidyShells(ctx, c, aborted...)
 		return nil
 	})
 	cmd.Aliases = []string{"cancel"}
@@ -465,6 +468,7 @@ A job's provenance is deleted too, except for the part that the results of other
 				a.notify("Job %s is deleted.", id)
 			}
 		}
+		a.tidyShells(ctx, c, found...)
 		return nil
 	})
 	cmd.Aliases = []string{"delete"}

@@ -259,6 +259,7 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer r.c.Close()
+	defer r.tidyAfterSbatch(ctx)
 	if r.Getenv(envGuard) != "" {
 		return r.guard(ctx)
 	}

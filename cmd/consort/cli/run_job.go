@@ -45,6 +45,7 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 		return err
 	}
 	r.tie.set(tied{Job: made.ID})
+	r.noteShell(made.ID)
 	_, version, _ := strings.Cut(r.job.Definition, "@")
 	r.warnIfUnrecorded(made.ID, r.script.Origin.SaveJob(made.ID, version))
 	if r.warnAboutJob(&made); r.flags.reuse {

@@ -335,6 +335,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 		return nil
 	}
 	r.tie.set(tied{Sweep: change.Sweep.ID})
+	r.noteShell(change.Sweep.ID)
 	r.releaseShell(change.Sweep)
 	r.signedSweeps().write(r.versionOf(r.project.Bundle.Digest), change.Sweep.ID)
 	if place := r.account.InPlace; place != nil {

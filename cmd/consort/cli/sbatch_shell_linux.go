@@ -10,7 +10,6 @@ import (
 
 	account "consort/agent/login"
 	"consort/agent/shellenv"
-	"consort/shared/ids"
 	"consort/shared/userapi"
 )
 
@@ -86,26 +85,10 @@ func (r *scriptRun) releaseShell(s *userapi.Sweep) {
 	}
 }
 
-// findShells returns a function that removes the environments of a sweep from this account. If it cannot, they expire.
-func (a *App) findShells(ctx context.Context, c *userapi.Client, sweep string) (remove func()) {
-	nothing := func() {}
-	s, err := c.Sweep(ctx, sweep)
-	if err != nil || !ids.IsScript(s.Definition) {
-		return nothing
+// noteShell lets later commands ask about the job or sweep that has got the environment.
+func (r *scriptRun) noteShell(id string) {
+	if r.account.HasShell() {
+		note := shellenv.Note{Number: r.account.InPlace.Number, ID: id, Definition: r.job.Definition}
+		_ = r.shells().WriteNote(note) // otherwise the file is gone already, or expires
 	}
-	stored, err := storedBundle(ctx, c, s)
-	if err != nil || !stored.Definition.OwnSite().HasShell() {
-		return nothing
-	}
-	server, err := c.Version(ctx)
-	if err != nil {
-		return nothing
-	}
-
-	own := stored.Definition.OwnSite()
-	dir := a.shellsOf(server.ClusterID, own.Name)
-	if dir == "" {
-		return nothing
-	}
-	return func() { _ = dir.Remove(own.InPlace.Number) }
 }

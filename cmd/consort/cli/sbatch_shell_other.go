@@ -16,4 +16,8 @@ func (*scriptRun) submitWithShell(_ context.Context, submit func() error) error 
 
 func (*scriptRun) releaseShell(*userapi.Sweep) {}
 
-func (*App) findShells(context.Context, *userapi.Client, string) (remove func()) { return func() {} }
+func (*scriptRun) noteShell(string) {}
+
+func (*scriptRun) tidyAfterSbatch(context.Context) {}
+
+func (*App) tidyShells(context.Context, *userapi.Client, ...string) {}

@@ -285,11 +285,13 @@ func (a *App) sweepRemoveCommand() *cobra.Command {
 		`Delete a sweep with all its jobs, their values and their files. Running jobs are aborted. This cannot be undone.
 Jobs that have used its results keep their own copies of those results.`,
 		"  consort sweep rm scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
-			removeShells := a.findShells(ctx, c, args[0])
+			s, lookupErr := c.Sweep(ctx, args[0]) // the deletion reports what matters
 			if err := c.DeleteSweep(ctx, args[0]); err != nil {
 				return err
 			}
-			removeShells()
+			if lookupErr == nil {
+				a.tidyShells(ctx, c, s.ID)
+			}
 			a.notify("Deleted the sweep %s and its jobs.", args[0])
 			return nil
 		})

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	shellFiles = `find ~/.consort/*/*/state/shells -mindepth 2 -type f ! -name rows`
+	shellFiles = `find ~/.consort/*/*/state/shells -mindepth 2 -type f ! -name rows ! -name note`
 	noShells   = `[ -z "$(find ~/.consort/*/*/state/shells/ -mindepth 1 -type d)" ]`
 )
 
@@ -40,6 +40,8 @@ func TestShellEnvironment(t *testing.T) {
 	t.Run("retries", c.retriesWithShell)
 	t.Run("missing file", c.failsWithoutShell)
 	t.Run("no submission", c.leavesNoShell)
+	t.Run("no retry", c.deletesUnusableShells)
+	t.Run("retry up the chain", c.keepsShellForChain)
 	t.Run("elsewhere", c.usesLoginElsewhere)
 }
 
@@ -109,6 +111,50 @@ func (c *cluster) leavesNoShell(t *testing.T) {
 	ada.want(1, "consort sbatch --after afterok:j0000000000000000000000000 --wrap true")
 	ada.ok(noShells)
 	ada.want(1, "consort sbatch -p none --wrap true", "nvalid partition")
+	ada.until(noShells)
+}
+
+// failing waits until the job with the id in a shell variable is in ERROR.
+func failing(variable string) string {
+	return `until consort job get -o json $` + variable + ` | grep -q '"phase": *"ERROR"'; do sleep 0.2; done; `
+}
+
+func (c *cluster) deletesUnusableShells(t *testing.T) {
+	ada := c.ada.in(t)
+	const (
+		start = `mkdir -p ~/unusable; cd ~/unusable; s() { consort sbatch --parsable "$@"; }; `
+		later = "consort sbatch --wait --wrap true"
+	)
+	ada.ok(start + `a=$(s --hold --wrap true); b=$(s -d afterok:$a --wrap true); consort job abort $a; ` +
+		failing("b") + `c=$(s -d afterok:$b --wrap true); ` + failing("c") + later)
+	ada.until(noShells)
+	ada.ok(start + `a=$(s --wait --wrap true); b=$(s -d afternotok:$a --wrap true); ` + failing("b") + later)
+	ada.until(noShells)
+
+	ada.ok(start+`a=$(s --hold --wrap true); b=$(s -d afterok:$a --wrap true); c=$(s -d afterok:$a --wrap true)
+		count() { `+shellFiles+` | wc -l; }
+		echo submitted $(count); consort job abort $b; echo aborted $(count); consort job rm $c; echo removed $(count)
+		consort job rm $a`, "submitted 3", "aborted 2", "removed 1")
+	ada.until(noShells)
+
+	ada.want(1, start+"s --wait --name replaced --array=1 --wrap false")
+	ada.ok(start + "s --wait --name replaced --array=1 --again --wrap true")
+	ada.until(noShells)
+}
+
+func (c *cluster) keepsShellForChain(t *testing.T) {
+	ada := c.ada.in(t)
+	ada.ok(`mkdir ~/chain; cd ~/chain; s() { consort sbatch --parsable "$@"; }
+		s --wait --name head --array=1 --wrap 'test -e fixed' || true
+		b=$(s -d afterok:head --wrap true); c=$(STAR=Vega s -d afterok:$b --hold -J last --wrap 'echo $STAR >seen'); ` + failing("c") +
+		`s --wait --wrap true; touch fixed; consort sweep retry head --wait; echo $c >old`)
+
+	// The file also stays if the failed job is deleted while its new job waits.
+	ada.until("consort job get -o json $(cat ~/chain/old) | grep -q replacedBy")
+	ada.ok("consort job rm $(cat ~/chain/old)")
+	ada.until("squeue -hn last -o %r | grep -q Held")
+	ada.ok("! " + noShells + " || exit 1; scontrol release $(squeue -hn last -o %i)")
+	ada.until("grep -x Vega ~/chain/seen")
 	ada.until(noShells)
 }
 
