@@ -30,7 +30,7 @@ func (s *Scheduler) pinOf(j *state.Job, spec *state.Spec, d *definition.Definiti
 	needs := shape.From(j, spec)
 	needs.Home = s.siteWithInputs(j.Id, spec)
 	found := describePin(j, needs)
-	if found == nil || j.IsTest() || j.Waiting {
+	if found == nil || j.IsTest() || j.Waiting || j.ForSlurm { // a job in place needs its directory
 		return nil
 	}
 	if wait, _ := s.BatchWait(j); j.AttemptOpen && wait < noticeableWait {
