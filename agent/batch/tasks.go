@@ -201,6 +201,9 @@ func (t *Tracker) checkEarlierArrays(ready []*submission) (maySubmit bool) {
 		for _, s := range slices.Clone(ready) {
 			task := s.job.spec.JobScript.Task
 			if other, isAlive := a.alive[task]; isAlive && a.Members[task].Name != s.job.spec.Name {
+				if t.jobs[a.Members[task].Name] != nil { // the agent is ending that task, and the queue will show its end
+					return false
+				}
 				err := fmt.Errorf("%w: this task is still in Slurm's queue as %s, for example after scontrol requeue; "+
 					"wait for its end, or cancel it", ErrRejected, other.ID)
 				t.deliverAll([]*submission{s}, Result{Err: err})

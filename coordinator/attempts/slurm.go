@@ -2,7 +2,9 @@ package attempts
 
 import (
 	"errors"
+	"slices"
 
+	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
@@ -72,4 +74,35 @@ func hasNewOrders(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
 		}
 	}
 	return false
+}
+
+// outdatedDependents returns the waiting jobs that Slurm might start too early: those that depend on an array whose rows
+// have got new jobs, and all that depend on these jobs in turn.
+func (s *Service) outdatedDependents(open []state.OpenAttempt) (map[string]bool, error) {
+	open = slices.DeleteFunc(slices.Clone(open), func(a state.OpenAttempt) bool { return a.LeftToSlurm == nil })
+	outdated := map[string]bool{} // also has the sweeps of these jobs
+	if len(open) == 0 {
+		return outdated, nil
+	}
+
+	err := s.cfg.State.View(func(v *state.View) error {
+		changes := map[string]uint64{}
+		isOutdated := func(d *command.Dependency) bool {
+			if _, isRead := changes[d.Array]; !isRead && d.Array != "" {
+				array, _ := v.Sweep(d.Array) // a deleted one counts as changed
+				changes[d.Array] = array.GetArrayChanges()
+			}
+			return outdated[d.Source] || changes[d.Array] != d.ArrayChanges
+		}
+		for hasGrown := true; hasGrown; {
+			hasGrown = false
+			for _, a := range open {
+				if !outdated[a.Job] && slices.ContainsFunc(a.LeftToSlurm.Targets(), isOutdated) {
+					outdated[a.Job], outdated[a.Sweep], hasGrown = true, true, true
+				}
+			}
+		}
+		return nil
+	})
+	return outdated, err
 }

@@ -5024,12 +5024,15 @@ func (x *After) GetAll() []*After_Condition {
 }
 
 type Dependency struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                // as in package setting
-	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`                            // id of a job or sweep
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                // of the sweep
-	RowIndex      *uint32                `protobuf:"varint,4,opt,name=row_index,json=rowIndex,proto3,oneof" json:"row_index,omitempty"` // only this row of the sweep counts
-	Row           string                 `protobuf:"bytes,5,opt,name=row,proto3" json:"row,omitempty"`                                  // its name, if the user has given it
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Kind     string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                // as in package setting
+	Source   string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`                            // id of a job or sweep
+	Name     string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                // of the sweep
+	RowIndex *uint32                `protobuf:"varint,4,opt,name=row_index,json=rowIndex,proto3,oneof" json:"row_index,omitempty"` // only this row of the sweep counts
+	Row      string                 `protobuf:"bytes,5,opt,name=row,proto3" json:"row,omitempty"`                                  // its name, if the user has given it
+	// These are for a dependency that is left to Slurm, on a sweep or on one of its rows.
+	Array         string `protobuf:"bytes,900,opt,name=array,proto3" json:"array,omitempty"`                                    // the id of the sweep
+	ArrayChanges  uint64 `protobuf:"varint,901,opt,name=array_changes,json=arrayChanges,proto3" json:"array_changes,omitempty"` // as in its record, when Slurm got the dependency
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5097,6 +5100,20 @@ func (x *Dependency) GetRow() string {
 		return x.Row
 	}
 	return ""
+}
+
+func (x *Dependency) GetArray() string {
+	if x != nil {
+		return x.Array
+	}
+	return ""
+}
+
+func (x *Dependency) GetArrayChanges() uint64 {
+	if x != nil {
+		return x.ArrayChanges
+	}
+	return 0
 }
 
 // UpdateJob changes a job. Parameters and inputs can change only in PENDING, run_limit_seconds until the job ends, and
@@ -13254,14 +13271,16 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05After\x125\n" +
 	"\x03all\x18\x01 \x03(\v2#.consort.command.v1.After.ConditionR\x03all\x1a=\n" +
 	"\tCondition\x120\n" +
-	"\x03any\x18\x01 \x03(\v2\x1e.consort.command.v1.DependencyR\x03any\"\x8e\x01\n" +
+	"\x03any\x18\x01 \x03(\v2\x1e.consort.command.v1.DependencyR\x03any\"\xd7\x01\n" +
 	"\n" +
 	"Dependency\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12 \n" +
 	"\trow_index\x18\x04 \x01(\rH\x00R\browIndex\x88\x01\x01\x12\x10\n" +
-	"\x03row\x18\x05 \x01(\tR\x03rowB\f\n" +
+	"\x03row\x18\x05 \x01(\tR\x03row\x12\x1b\n" +
+	"\x05array\x18\x84\a \x01(\tB\x04\x80\xb5\x18\x0eR\x05array\x12*\n" +
+	"\rarray_changes\x18\x85\a \x01(\x04B\x04\x80\xb5\x18\x0eR\farrayChangesB\f\n" +
 	"\n" +
 	"_row_index\"\xe9\x05\n" +
 	"\tUpdateJob\x12\x0e\n" +

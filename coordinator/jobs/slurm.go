@@ -73,7 +73,12 @@ func (s *Service) leaveToSlurm(v *state.View, f *follower) error {
 				f.outlook.polled = f.outlook.polled || h.isEarly
 				return ignoreNotFound(err)
 			}
-			c.Any = append(c.Any, &command.Dependency{Kind: d.Kind, Source: source})
+			own := &command.Dependency{Kind: d.Kind, Source: source}
+			if array, err := v.Sweep(d.Source); err == nil {
+				own.Array = array.Id
+				own.ArrayChanges = array.ArrayChanges
+			}
+			c.Any = append(c.Any, own)
 		}
 		left.All = append(left.All, c)
 	}

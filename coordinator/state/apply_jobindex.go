@@ -16,6 +16,7 @@ func indexedPart(j *Job) []byte {
 		part.Owner, part.Definition, part.DefinitionVersion = j.Owner, j.Definition, j.DefinitionVersion
 		part.CreatedUs, part.QueuedUs, part.PlaceUs, part.NotBeforeUs = j.CreatedUs, j.QueuedUs, j.PlaceUs, j.NotBeforeUs
 		part.Priority, part.First, part.Waiting, part.Sweep = j.Priority, j.First, j.Waiting, j.Sweep
+		part.LeftToSlurm = j.LeftToSlurm
 	}
 	return encodeRecord(part)
 }

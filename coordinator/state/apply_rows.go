@@ -238,6 +238,7 @@ func (t *tx) resetRows(c *command.ResetRows) *command.Result {
 }
 
 func (t *tx) resetRow(s *Sweep, r *SweepRow) {
+	s.outdateArray()
 	old := t.job(r.Job)
 	if r.Job != "" {
 		r.Earlier = r.Job

@@ -18,8 +18,16 @@ import (
 // leaveSlurm makes the rows of a sweep wait here from now on. The caller saves the sweep.
 func (s *Sweep) leaveSlurm(why string) {
 	if s.SlurmArray {
+		s.outdateArray()
 		s.SlurmArray = false
 		s.NoSlurmArray = usertext.Clip(why, maxReason)
+	}
+}
+
+// outdateArray is called when rows get new jobs. Slurm would then let a dependent job start before these jobs have ended.
+func (s *Sweep) outdateArray() {
+	if s.SlurmArray {
+		s.ArrayChanges++
 	}
 }
 
@@ -65,7 +73,7 @@ func changesArray(before, after *Sweep) bool {
 	unfinished := func(s *Sweep) uint32 { return s.WithoutJob() + s.Counts.GetQueued() + s.Counts.GetRunning() }
 	mayCompleteArray := before != nil && unfinished(after) < unfinished(before) &&
 		after.Counts.GetRunning() == before.Counts.GetRunning()
-	return mayCompleteArray || !hasSameLimits(before, after) || before.GetSlurmArray() != after.SlurmArray
+	return mayCompleteArray || !hasSameLimits(before, after) || before.GetArrayChanges() != after.ArrayChanges
 }
 
 func hasSameLimits(a, b *Sweep) bool {

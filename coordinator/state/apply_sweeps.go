@@ -191,6 +191,7 @@ func (t *tx) savePlan(c *command.SaveSweep) *command.Result {
 		t.countRowChange(s)
 	}
 	s.NewFailures, s.OtherVersions = 0, c.OtherVersions
+	s.outdateArray()
 	s.SlurmArray = s.SlurmArray || c.SlurmArray
 	s.limit(c.Limits)
 	s.Generation, s.Plan, s.Rows, s.Varies = c.Generation, c.Plan, c.Rows, c.Varies

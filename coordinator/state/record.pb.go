@@ -5126,6 +5126,7 @@ type Sweep struct {
 	// These are from level 14; see apply_slurm.go.
 	SlurmArray    bool   `protobuf:"varint,900,opt,name=slurm_array,json=slurmArray,proto3" json:"slurm_array,omitempty"`
 	NoSlurmArray  string `protobuf:"bytes,901,opt,name=no_slurm_array,json=noSlurmArray,proto3" json:"no_slurm_array,omitempty"` // why it has ceased to be one
+	ArrayChanges  uint64 `protobuf:"varint,902,opt,name=array_changes,json=arrayChanges,proto3" json:"array_changes,omitempty"`  // grows when the array in Slurm ceases to stand for all its rows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5431,6 +5432,13 @@ func (x *Sweep) GetNoSlurmArray() string {
 		return x.NoSlurmArray
 	}
 	return ""
+}
+
+func (x *Sweep) GetArrayChanges() uint64 {
+	if x != nil {
+		return x.ArrayChanges
+	}
+	return 0
 }
 
 // RowCounts counts the rows of a sweep by their phase. The other rows have no job yet.
@@ -6320,7 +6328,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xc5\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xeb\n" +
 	"\n" +
 	"\x05Sweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
@@ -6371,7 +6379,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x0eother_versions\x18\x99\x05 \x01(\bR\rotherVersions\x12 \n" +
 	"\vslurm_array\x18\x84\a \x01(\bR\n" +
 	"slurmArray\x12%\n" +
-	"\x0eno_slurm_array\x18\x85\a \x01(\tR\fnoSlurmArrayB\x11\n" +
+	"\x0eno_slurm_array\x18\x85\a \x01(\tR\fnoSlurmArray\x12$\n" +
+	"\rarray_changes\x18\x86\a \x01(\x04R\farrayChangesB\x11\n" +
 	"\x0f_destruction_us\"\xa1\x01\n" +
 	"\tRowCounts\x12\x16\n" +
 	"\x06queued\x18\x01 \x01(\rR\x06queued\x12\x18\n" +

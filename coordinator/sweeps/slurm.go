@@ -98,12 +98,29 @@ func (f *feeder) checkArrayFits(ctx context.Context, r *state.Sweep) error {
 	return cmp.Or(err, command.ErrChanged)
 }
 
-// notesOnRetry warns if so many tasks of a Slurm array run again that checkArrayFits will end the array.
-func (s *Service) notesOnRetry(old *state.Sweep, rows int) []string {
-	if _, room := s.roomOf(old.Owner); old.SlurmArray && int64(rows) > room {
-		return []string{singleTasksNote + overJobLimit}
+// notesOnRetry says what follows if some tasks of an array run again. Users of Slurm expect neither of the two things.
+func (s *Service) notesOnRetry(old *state.Sweep, rows int) (notes []string) {
+	if !old.SlurmArray || rows == 0 {
+		return nil
 	}
-	return nil
+	if _, room := s.roomOf(old.Owner); int64(rows) > room { // see checkArrayFits
+		notes = append(notes, singleTasksNote+overJobLimit)
+	}
+
+	var renewed []string
+	_ = s.cfg.State.View(func(v *state.View) error { // the retry works without the note
+		for _, id := range v.Followers(old.Id) {
+			if j, err := v.Job(id); err == nil && j.Owner == old.Owner && j.FailedBy == old.Id && j.FollowsSources() {
+				renewed = append(renewed, id)
+			}
+		}
+		return nil
+	})
+	if len(renewed) > 0 {
+		notes = append(notes, fmt.Sprintf("%s that had waited for this array, such as %s, will run after it, unchanged and "+
+			"with the same --with files; do not submit such a job again", count(len(renewed), "job"), renewed[0]))
+	}
+	return notes
 }
 
 // holdNotes is recallNotes for a Slurm array, whose tasks stay in Slurm's queue.

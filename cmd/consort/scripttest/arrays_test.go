@@ -29,11 +29,11 @@ func keepsQueue(t *testing.T, c *cluster) {
 	for name, test := range map[string]func(*user){
 		"retry": retriesArray, "pause": pausesArray, "chain": retriesDownChain, "mail": mailsLikeSlurm,
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
-		"files": placesFilesInTurn, "requeue": refusesRequeuedTask,
+		"files": placesFilesInTurn, "requeue": refusesRequeuedTask, "again": replacesRunningArray,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback")
+				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again")
 				test(c.ada.in(t))
 			})
 		})
@@ -92,7 +92,7 @@ func retriesDownChain(u *user) {
 	u.want(3, "consort sweep wait third")
 	u.ok("consort job get "+ids[1]+"; squeue -h -n second,third | wc -l", "ERROR", "cannot be satisfied", "\n0")
 
-	u.ok(in + "touch fixed; consort sweep retry first")
+	u.ok(in+"touch fixed; consort sweep retry first", "1 job that had waited for this array, such as "+ids[1])
 	u.until("squeue -h -n first | grep -q .")
 	u.ok("scontrol release name=first")
 	u.until(in + "[ \"$(xargs <order)\" = '2 3 3' ]")
@@ -168,6 +168,19 @@ func refusesRequeuedTask(u *user) {
 	u.ok(in+"touch fixed; scontrol requeuehold $(cat id)_1; ! consort sweep retry requeue --wait", "still in Slurm's queue")
 	u.ok(in + "sort ran | xargs | grep -x '1 2 2'; scontrol update jobid=$(cat id)_1 starttime=now; scontrol release $(cat id)_1")
 	u.until(in + "sort ran | xargs | grep -x '1 1 2 2'")
+}
+
+func replacesRunningArray(u *user) {
+	in := inDir("again")
+	const array = `consort sbatch -J again --name again --array=1-2 --wrap 'echo start >>order
+		until [ -e go ]; do sleep 0.1; done; echo end >>order'`
+	last := u.ok(in + "exec 2>said; " + array + ` >said; next=$(consort sbatch --parsable -d afterany:again --wrap 'echo next >>order')
+		consort sbatch --parsable -d afterany:$next --wrap 'echo last >>order'`)
+	u.until(in + "grep -c start order | grep -x 2")
+
+	u.ok(in + strings.Replace(array, "--array", "--again --array", 1))
+	u.until(in + "grep -c start order | grep -x 4")
+	u.ok(in+"touch go; consort job wait "+last+"; xargs <order", "start start start start end end next last")
 }
 
 func placesFilesInTurn(u *user) {
