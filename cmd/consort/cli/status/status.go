@@ -82,6 +82,7 @@ type Project struct {
 	listed   map[string]map[string][]string // history.Families by directory
 	appeared map[string][]string            // see newOwnFiles
 	includes map[string][]string            // see includesIn
+	modules  map[string]modules             // see modulesIn
 	changed  map[*history.Step]string       // see changedSource
 
 	isIntermediate map[string]bool   // by path without links; also what "make clean" has removed
@@ -103,6 +104,7 @@ func New(record *history.Record, top, here string) *Project {
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
+		modules: map[string]modules{},
 	}
 	all := p.collectTasks()
 	for _, t := range all {

@@ -82,6 +82,10 @@ func (p *Project) isIncluded(s *history.Step, files []string, header string) boo
 		isKnown[filepath.ToSlash(path)] = true
 	}
 	rules := makefile.Parse(filepath.ToSlash(s.Dir), p.makefilesOf(s))
+	names := append(p.changedModules(s, header), filepath.Base(header))
+	for _, source := range includers {
+		names = append(names, p.changedModules(s, source)...)
+	}
 
 	return slices.ContainsFunc(files, func(file string) bool {
 		isObject := slices.Contains(objectTypes, filepath.Ext(file))
@@ -89,7 +93,7 @@ func (p *Project) isIncluded(s *history.Step, files []string, header string) boo
 			return false
 		}
 		if listed, err := os.ReadFile(withoutExt(file) + ".d"); err == nil && isObject {
-			isHeader := func(word string) bool { return filepath.Base(word) == filepath.Base(header) }
+			isHeader := func(word string) bool { return slices.Contains(names, filepath.Base(word)) }
 			return slices.ContainsFunc(strings.Fields(string(listed)), isHeader)
 		}
 
@@ -103,11 +107,14 @@ func (p *Project) isIncluded(s *history.Step, files []string, header string) boo
 
 func withoutExt(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) }
 
-// includersOf returns the inputs of a run that include a header, directly or through other headers.
+// includersOf returns the inputs of a run that include a header, directly or through other headers. A source
+// that uses a Fortran module counts as including the module's source.
 func (p *Project) includersOf(s *history.Step, header string) []string {
 	inputs := p.record.LoadInputs(s).Files
 	found := []string{header}
 	for i := 0; i < len(found); i++ {
+		changed := p.changedModules(s, found[i])
+		isChanged := func(module string) bool { return slices.Contains(changed, module) }
 		for path := range inputs {
 			isMeant := func(name string) bool {
 				beside := filepath.Join(filepath.Dir(path), name)
@@ -116,7 +123,8 @@ func (p *Project) includersOf(s *history.Step, header string) []string {
 				}
 				return strings.HasSuffix(filepath.ToSlash(found[i]), "/"+name)
 			}
-			if slices.ContainsFunc(p.includesIn(path), isMeant) && !slices.Contains(found, path) {
+			isUser := slices.ContainsFunc(p.includesIn(path), isMeant) || slices.ContainsFunc(p.modulesIn(path).used, isChanged)
+			if isUser && !slices.Contains(found, path) {
 				found = append(found, path)
 			}
 		}
