@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -112,7 +113,9 @@ func (a *App) sayLeaks(all []crate.Leak, most int) {
 		case leak.IsExcluded():
 			excluded = append(excluded, leak.Where+": "+leak.Text)
 		case leak.IsHome():
-			homes[leak.Value] = append(homes[leak.Value], leak.Where)
+			if a.isOwnHome(leak.Value) {
+				homes[leak.Value] = append(homes[leak.Value], leak.Where)
+			}
 		default:
 			others = append(others, leak.Where+": "+leak.Text)
 		}
@@ -120,12 +123,21 @@ func (a *App) sayLeaks(all []crate.Leak, most int) {
 
 	var lines []string
 	for _, home := range slices.Sorted(maps.Keys(homes)) {
+		slices.Sort(homes[home])
 		lines = append(lines, home+" in "+project.Some(slices.Compact(homes[home])))
 	}
 	a.sayList("Warning: the crate reveals the paths of home directories", lines, most)
 	a.sayList("Warning: the search for secrets is incomplete", others, most)
 	a.sayList("Warning: archives are included whole, even the files in them that match --without", excluded, most)
 	a.sayList("Warning: the crate seems to contain secrets", secrets, most)
+}
+
+// isOwnHome reports whether a home directory is the user's, here or under the same name on another machine.
+func (a *App) isOwnHome(home string) bool {
+	nameOf := func(p string) string { return path.Base(strings.ReplaceAll(p, `\`, "/")) }
+	return slices.ContainsFunc([]string{"HOME", "USERPROFILE", "USER", "USERNAME"}, func(variable string) bool {
+		return strings.EqualFold(nameOf(a.Getenv(variable)), nameOf(home))
+	})
 }
 
 // confirm makes "consort crate" fail unless the author agrees to all that is in doubt.

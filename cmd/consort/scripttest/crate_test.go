@@ -149,9 +149,9 @@ func secretsNeedConsent(u *user) {
 	u.want(1, in+runCrate, "fig: identical", "read or may have read them (supply them with --input FILE): login.yaml")
 	u.ok(in+runCrate+" --input login.yaml", "uses your file from --input", "fig: identical", "!different")
 
-	u.want(1, in+"consort run env ADS_TOKEN=Deneb1234567 sh -c 'echo 1 >one' /home/ada/in; "+crateOf+"one",
-		"ADS_TOKEN", "/home/ada in", "was not written")
-	u.ok(in+"consort prov export one --format rocrate", "ADS_TOKEN", "/home/ada in")
+	u.want(1, in+"consort run env ADS_TOKEN=Deneb1234567 sh -c 'echo 1 >one' /home/ada/in /Users/Mead/in; USER=ada "+crateOf+"one",
+		"ADS_TOKEN", "/home/ada in", "!/Users/Mead in", "was not written")
+	u.ok(in+"USER=ada consort prov export one --format rocrate", "ADS_TOKEN", "/home/ada in")
 	u.want(1, in+crateOf+"fig --without 'f*'", "that the crate is meant to reproduce")
 
 	in = enter("wget")
