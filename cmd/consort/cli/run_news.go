@@ -43,7 +43,8 @@ func scriptAmong(words []string) string {
 }
 
 // holdNotes lets the end of a short job come before the notes about files that are not uploaded. So a failure does not
-// name a path twice. The caller must call the returned function.
+// name a path twice, and no note is about a file that the job writes.
+// The caller must call the returned function.
 func (r *scriptRun) holdNotes() (release func()) {
 	const shortJob = 30 * time.Second
 	if r.asked.Sweep != "" || r.detach || r.python != nil {
@@ -53,6 +54,9 @@ func (r *scriptRun) holdNotes() (release func()) {
 	timer := time.AfterFunc(shortJob, func() { r.news.Release() })
 	return func() {
 		timer.Stop()
+		if r.script != nil && r.script.Origin.Step != nil {
+			r.news.Drop(r.script.Origin.HasDelivered)
+		}
 		r.news.Release()
 	}
 }
@@ -124,11 +128,11 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 	case joblog.LacksSoftware(log):
 		r.script.AdviseOnList(joblog.LacksProgram(log))
 	case lastAttempt(job).ExitCode != nil && (isSilent || joblog.LacksFile(log)):
-		others := r.script.Addable()
-		if isGitLeftOut && isSilent && others != nil {
+		others := joblog.Suspects(log, dir, r.script.Addable())
+		if isGitLeftOut && isSilent && len(others) > 0 {
 			others = append(others, git)
 		}
-		if others != nil {
+		if len(others) > 0 {
 			r.news.Release(others...)
 			r.insist("If the job has lacked one of these paths, add it with --with: %s", project.Some(others))
 		}

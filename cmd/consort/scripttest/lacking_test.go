@@ -33,3 +33,34 @@ func TestFailureNamesPathOnce(t *testing.T) {
 	u.want(1, in+`mkdir data; echo 1 >data/a.dat; echo data >.gitignore; echo 'cat data/a.dat' >f.sh
 		`+commitAll+"consort run f.sh", "The job did not get data.", "!Not uploaded")
 }
+
+func TestPatternOfIgnoredFiles(t *testing.T) {
+	u := atDev(t)
+	in := enter("pattern")
+	const warning = "Warning: the script seems to use a path that the job does not get."
+	u.ok(in+`mkdir night; touch night/README night/1.dat; echo '*.dat' >.gitignore
+		echo 'cat night/README' >curve.sh; echo 'echo night/*.dat' >resid.sh
+		`+commitAll+"consort run curve.sh", "--with: night/1.dat", "!Warning")
+	u.ok(in+"consort run -q resid.sh", warning, "--with: night/1.dat")
+	u.ok(in+"consort run resid.sh", "!--with")
+	u.ok(in+"echo true >>resid.sh; consort run resid.sh", warning)
+}
+
+func TestAdviceFitsTheFailure(t *testing.T) {
+	u := atDev(t)
+	in := enter("advice")
+	u.ok(in + `mkdir raw; touch raw/a.fits; echo raw >.gitignore; echo 'echo "cannot open $F" >&2; exit 1' >f.sh
+		` + commitAll + "consort run true")
+	u.want(1, in+"consort run --env F=xstar.dat f.sh", "!--with")
+	u.want(1, in+"consort run --env F=a.fits f.sh", "add it with --with: raw")
+	u.want(1, in+"consort run --env F=inputs f.sh", "add it with --with: raw")
+}
+
+func TestNoNoteOnWhatTheJobWrites(t *testing.T) {
+	u := atDev(t)
+	in := enter("writes")
+	u.ok(in + `echo '*.dat' >.gitignore; echo 'echo 1 >curve.dat' >f.sh
+		` + commitAll + "consort run f.sh")
+	u.ok(in+"echo 2 >>curve.dat; consort run f.sh", "previous versions", "!Not uploaded")
+	u.ok(in+"echo 3 >>curve.dat; consort run true", "has changed since a job produced it")
+}

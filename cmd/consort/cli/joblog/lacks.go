@@ -1,11 +1,14 @@
 package joblog
 
 import (
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/bmatcuk/doublestar/v4"
 
 	"consort/cmd/consort/cli/project"
 	"consort/shared/lazyregexp"
@@ -84,6 +87,26 @@ func Lacking(log string, dir project.Dir, sent map[string]string, isOutput func(
 	}
 	slices.Sort(lacking)
 	return slices.Compact(lacking)
+}
+
+var fileName = lazyregexp.New(`\w\w\.[a-z][a-z\d]{0,4}$`)
+
+// Suspects returns those of the left-out paths that can explain a failure. If the log names files that do not exist
+// here either, only a path with a file of such a name can.
+func Suspects(log string, dir project.Dir, leftOut []string) []string {
+	absent := slices.DeleteFunc(Complaints(log, dir), func(p string) bool {
+		return !fileName.MatchString(p) || project.IsCode(p, false) || dir.Exists(p)
+	})
+	if len(absent) == 0 {
+		return leftOut
+	}
+	return slices.DeleteFunc(slices.Clone(leftOut), func(p string) bool {
+		return !slices.ContainsFunc(absent, func(file string) bool {
+			name := path.Base(file)
+			below, _ := doublestar.Glob(os.DirFS(dir.Local(p)), "**/"+name, doublestar.WithNoFollow()) // p can be a file
+			return path.Base(p) == name || len(below) > 0
+		})
+	})
 }
 
 // Complaints returns the words that can be relative paths or patterns, from the lines that complain of a file.

@@ -32,9 +32,9 @@ type memory struct {
 	place  string // of the working directory in the project
 	before stored // when the command began
 
-	mentioned map[string]bool // paths
-	holding   map[string]bool // the facts of this command
-	heard     map[string]bool // those that it has printed
+	mentioned map[string]string // paths, with the version of the script
+	holding   map[string]bool   // the facts of this command
+	heard     map[string]bool   // those that it has printed
 }
 
 // stored is the file of one project.
@@ -98,8 +98,8 @@ func (m *memory) key(topic Topic, item string) string {
 func (m *memory) meet(topic Topic, item string, isHeard bool) bool {
 	key := m.key(topic, item)
 	isNew := m.meetKey(key, topic, m.knowsDirectory(topic, item), isHeard)
-	if topic.IsOfUpload && m.mentioned[item] {
-		isNew = m.meetKey(shortHash(m.script+key), topic, false, isHeard) || isNew
+	if version, isMentioned := m.mentioned[item]; topic.IsOfUpload && isMentioned {
+		isNew = m.meetKey(shortHash(m.script+version+key), topic, false, isHeard) || isNew
 	}
 	return isNew
 }

@@ -24,6 +24,8 @@ type Topic struct {
 	// IsOfUpload marks the topics that say that the job does not get a path. Such a path is not new if one of these
 	// topics has had its directory, or a path with the same directory and extension.
 	IsOfUpload bool
+
+	IsHeld bool // Hold delays the topic, as it does those with IsOfUpload
 }
 
 // Urgent returns an urgent Topic.
@@ -73,7 +75,7 @@ type Reporter struct {
 
 // New returns a Reporter that passes its lines to a function.
 func New(print func(line string)) *Reporter {
-	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{holding: map[string]bool{}, heard: map[string]bool{}, mentioned: map[string]bool{}}}
+	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{holding: map[string]bool{}, heard: map[string]bool{}, mentioned: map[string]string{}}}
 }
 
 // Progressf says what the command is doing now. --quiet hides it.
@@ -120,7 +122,7 @@ func (r *Reporter) Say(topic Topic, items ...string) {
 	fresh, isNew := r.sift(topic, items, isHeard)
 	switch {
 	case !isNew || !isHeard:
-	case r.isHolding && topic.IsOfUpload && fresh != nil:
+	case r.isHolding && (topic.IsOfUpload || topic.IsHeld) && fresh != nil:
 		r.held[topic] = append(r.held[topic], fresh...)
 	default:
 		r.printOnce(topic.line(fresh))
@@ -130,12 +132,26 @@ func (r *Reporter) Say(topic Topic, items ...string) {
 	}
 }
 
-// Hold delays the topics with IsOfUpload until Release.
+// Hold delays the topics with IsOfUpload or IsHeld until Release.
 func (r *Reporter) Hold() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.isHolding = true
 	r.held = Notes{}
+}
+
+// Drop removes paths from the delayed topics. These paths are still new to later commands.
+func (r *Reporter) Drop(isNeedless func(p string) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for topic, items := range r.held {
+		for _, p := range items {
+			if isNeedless(p) {
+				delete(r.memory.heard, r.memory.key(topic, p))
+			}
+		}
+		r.held[topic] = slices.DeleteFunc(items, isNeedless)
+	}
 }
 
 // Release prints the delayed topics, without the paths that the caller's next message names.
@@ -154,11 +170,12 @@ func (r *Reporter) Release(named ...string) {
 	r.held = nil
 }
 
-// NoteMention says that the script names a path. If a topic IsOfUpload, that path is new once for each such script.
-func (r *Reporter) NoteMention(p string) {
+// NoteMention says that the script names a path. If a topic IsOfUpload, that path is new once for each version of
+// each such script.
+func (r *Reporter) NoteMention(p, version string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.memory.mentioned[p] = true
+	r.memory.mentioned[p] = version
 }
 
 // sift returns the new items. If the user hears of them, later commands know them.

@@ -42,7 +42,7 @@ func TestOnlyNewsIsPrinted(t *testing.T) {
 	check("dry run", "fit", "ignored: raw, 1.log|aside|detail|urgent", func(r *Reporter) { r.IsDryRun = true; usual(r) })
 	check("failure", "fit", "ignored: raw, 1.log|urgent", func(r *Reporter) { usual(r); r.AfterFailure() })
 	check("new items", "plot", "ignored: cal", func(r *Reporter) { r.Say(ignored, "raw", "raw/x", "1.log", "2.log", "cal") })
-	mentions := func(r *Reporter) { r.NoteMention("raw"); usual(r) }
+	mentions := func(r *Reporter) { r.NoteMention("raw", "1"); usual(r) }
 	check("a script names the path", "sum", "ignored: raw", mentions)
 	check("that script again", "sum", "", mentions)
 	check("from a subdirectory", "", "", func(r *Reporter) {

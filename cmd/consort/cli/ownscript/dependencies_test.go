@@ -240,3 +240,25 @@ func TestUnusedSetupIsNoNews(t *testing.T) {
 		t.Errorf("got %q, want requirements.txt as the list, and no unused file", got)
 	}
 }
+
+func TestHeaderLeavesNoListUnused(t *testing.T) {
+	s, notes := readWithLists(t, Command{}, "environment.yml", "scripts/a.py=# /// script\n# dependencies = [\"numpy\"]\n# ///\n")
+	s.dependencies.used = s.dependencies.plans[0]
+	list, err := s.readList(t.Context(), s.dependencies.used)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Reporter.IsDryRun = false
+	s.reportLists(list)
+	if got := notes.String(); !strings.Contains(got, "Dependencies: a.py") || strings.Contains(got, "Not used") {
+		t.Errorf("got %q, want the header as the list, and no unused file", got)
+	}
+}
+
+func TestListInUseIsNotAddable(t *testing.T) {
+	s, _ := readWithLists(t, Command{}, "environment.yml", "notes.txt=x")
+	s.dependencies.used = s.dependencies.plans[0]
+	if got := strings.Join(s.Addable(), " "); got != "../notes.txt" {
+		t.Errorf("got %q, want only ../notes.txt", got)
+	}
+}

@@ -94,7 +94,9 @@ func (s *Script) reportLists(list *lists.List) {
 	}
 
 	if len(unused) > 0 {
-		s.Say(news.Aside("Not used: " + project.Some(unused) + ". " + advice))
+		topic := news.Aside("Not used: " + project.Some(unused) + ". " + advice)
+		topic.IsDetail = slices.Contains(used, s.main) // the script's own header leaves no doubt
+		s.Say(topic)
 	}
 	isNewlyFound := used != nil && s.Packages == "" && d.fallback.File == ""
 	if isNewlyFound && s.mayUseLogin() {

@@ -1,26 +1,93 @@
 package ownscript
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
+	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 )
 
-// noteMentions finds the paths that are left out although the script seems to read them. Without them, a script with a
-// pattern such as data/*.fits succeeds, and its result is wrong.
-func (s *Script) noteMentions() {
-	const most = 100
-	paths := s.Addable()
-	for _, p := range paths[:min(len(paths), most)] {
-		if s.isMentionedAsPath(p) && !s.hasOutputsIn(p) { // otherwise the script probably writes there
-			s.NoteMention(p)
+// warnOfMentions turns the notes about paths that the script seems to read into warnings. Without these paths, a script
+// with a pattern such as data/*.fits succeeds, and its result is wrong.
+func (s *Script) warnOfMentions() {
+	mentioned := s.mentionedAmong(s.Addable())
+	if len(mentioned) == 0 {
+		return
+	}
+	var code []byte
+	for _, p := range slices.Sorted(maps.Keys(s.source)) {
+		code = append(code, s.source[p]...)
+	}
+	version := filelist.Hash(code)
+
+	for topic, paths := range maps.Clone(s.notes) {
+		if !topic.IsOfUpload || topic.IsDetail {
+			continue
+		}
+		warning := topic
+		warning.Text = "Warning: the script seems to use a path that the job does not get. " + topic.Text
+		warning.IsUrgent = true
+
+		delete(s.notes, topic)
+		for _, p := range paths {
+			if mentioned[p] {
+				s.NoteMention(p, version)
+				s.notes.Add(warning, p)
+			} else {
+				s.notes.Add(topic, p)
+			}
 		}
 	}
+}
+
+// mentionedAmong returns the paths that the script names, by themselves or through a directory.
+func (s *Script) mentionedAmong(paths []string) map[string]bool {
+	const mostByName = 100
+	mentioned := map[string]bool{}
+	patterns := map[string][]string{} // by directory
+	for i, p := range paths {
+		isMentioned := i < mostByName && s.isMentionedAsPath(p)
+		for part := range project.WithFolders(p) {
+			dir := path.Dir(part)
+			if _, isKnown := patterns[dir]; !isKnown {
+				patterns[dir] = s.patternsIn(dir)
+			}
+			isMentioned = isMentioned || slices.ContainsFunc(patterns[dir], func(pattern string) bool {
+				isMatch, _ := path.Match(pattern, path.Base(part)) // a malformed pattern matches nothing
+				return isMatch && (part == p || strings.Contains(pattern, "*"))
+			})
+		}
+		if isMentioned && !s.hasOutputsIn(p) { // otherwise the script probably writes there
+			mentioned[p] = true
+		}
+	}
+	return mentioned
+}
+
+var variablePart = lazyregexp.New(`\$?\{[^}]*\}?|\$\w+|%[\d.]*[a-z]`)
+
+// patternsIn returns what the script names in a directory: *.dat for night/*.dat or night/{n}.dat, and * for the
+// directory itself.
+func (s *Script) patternsIn(dir string) (patterns []string) {
+	if dir == "." || path.Base(dir) == ".." {
+		return nil
+	}
+	name := regexp.QuoteMeta(path.Base(dir))
+	asPath := regexp.MustCompile(`["'/]` + name + `["']|(?:^|["'/\s=<(])` + name + `/([^"'/\s;)|]*)`)
+	for _, text := range s.source {
+		for _, match := range asPath.FindAllSubmatch(text, -1) {
+			patterns = append(patterns, cmp.Or(variablePart.ReplaceAllString(string(match[1]), "*"), "*"))
+		}
+	}
+	return patterns
 }
 
 // isFar reports whether a file is above the working directory, at a place that the script does not name.

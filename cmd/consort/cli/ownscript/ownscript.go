@@ -239,12 +239,16 @@ func (s *Script) note(topic, p string) { s.notes.Add(news.Topic{Text: topic}, p)
 // detail is note for what only --dry-run shows.
 func (s *Script) detail(topic, p string) { s.notes.Add(news.Detail(topic), p) }
 
-// Addable returns the paths of the project that the job gets only with --with.
-func (s *Script) Addable() []string { return s.files.Addable(s.Origin.IsDependencyList) }
+// Addable returns the paths of the project that the job gets only with --with. The dependency list in use does its
+// work without being uploaded.
+func (s *Script) Addable() []string {
+	isUsedList := func(p string) bool { return p == s.dependencies.used.File }
+	return slices.DeleteFunc(s.files.Addable(s.Origin.IsDependencyList), isUsedList)
+}
 
 func (s *Script) report() {
 	maps.Copy(s.notes, s.files.Notes(s.Origin.IsDependencyList))
-	s.noteMentions()
+	s.warnOfMentions()
 	s.hushFarFiles()
 	s.SayAll(s.notes)
 	for _, pattern := range s.files.IdlePatterns() {

@@ -110,7 +110,10 @@ var topics = map[Reason]news.Topic{
 		"needs, write a / after its name"},
 
 	PrivateModule: news.Urgent(because + "git ignores this module or it is behind a symbolic link" + addIt),
-	Edited:        news.Urgent(because + "it has changed since a job produced it, and is not in git" + addIt),
+	Edited: {
+		Text:     because + "it has changed since a job produced it, and is not in git" + addIt,
+		IsUrgent: true, IsHeld: true,
+	},
 	KeptBack: {
 		Text:     because + "this script or a later step has produced it" + addIt,
 		IsDetail: true, IsOfUpload: true,
