@@ -3,12 +3,15 @@ package attempt
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
+	"consort/shared/setting"
+	"consort/shared/siteapi"
 	"consort/shared/wake"
 )
 
@@ -20,6 +23,12 @@ func (a *Attempt) Array() string {
 		return a.job.Lease.Sweep
 	}
 	return ""
+}
+
+// followsSameTask reports whether Slurm lets the task wait for the same task of another array.
+func (a *Attempt) followsSameTask() bool {
+	isSameTask := func(d siteapi.Dependency) bool { return d.Kind == setting.AfterSameRow }
+	return a.Array() != "" && slices.ContainsFunc(slices.Concat(a.job.Lease.ForSlurm.After...), isSameTask)
 }
 
 // updateIntent tells the Tracker whether the attempt is still to be submitted.

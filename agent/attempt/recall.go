@@ -181,6 +181,9 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 	a.mu.Lock()
 	reason := cmp.Or(a.returnReason, "the coordinators asked the site to give the job back before its code started")
 	request := siteapi.ReturnRequest{Reason: reason, ArrayRefused: a.isArrayRefused}
+	if a.returnReason == "" && a.followsSameTask() { // as one array, the tasks would wait for each other's turns
+		request = siteapi.ReturnRequest{Reason: "tasks that it waits for with aftercorr run again", ArrayRefused: true}
+	}
 	a.mu.Unlock()
 	if a.record().MoveReason != "" {
 		request = siteapi.ReturnRequest{Reason: a.record().MoveReason, Moved: true}

@@ -370,6 +370,7 @@ func (j *Job) update() (changed bool) {
 	j.verdict = now
 	if now.Record.Ended {
 		j.endedAt = time.Now()
+		wake.Up(j.tracker.handOverWanted)
 		if j.evidence.isScript && now.Record.Succeeded() {
 			j.tracker.noteCompleted(j)
 		}

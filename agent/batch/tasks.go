@@ -182,8 +182,8 @@ func (t *Tracker) nameTasks(list []Status, byName map[string][]Status) (others [
 	return others
 }
 
-// checkEarlierArrays refuses the retry of each task that its owner has requeued in an earlier array, because the two runs
-// would share their directory. It reports whether all other tasks can be submitted now. The caller holds mu.
+// checkEarlierArrays keeps two runs of a task out of one directory. It reports whether the tasks can be submitted now,
+// and refuses each one that its owner has requeued in an earlier array. The caller holds mu.
 func (t *Tracker) checkEarlierArrays(ready []*submission) (maySubmit bool) {
 	sweep, arrived := ready[0].job.spec.JobScript.Sweep, ready[0].arrived
 	maySubmit = true
@@ -200,10 +200,13 @@ func (t *Tracker) checkEarlierArrays(ready []*submission) (maySubmit bool) {
 		}
 		for _, s := range slices.Clone(ready) {
 			task := s.job.spec.JobScript.Task
-			if other, isAlive := a.alive[task]; isAlive && a.Members[task].Name != s.job.spec.Name {
-				if t.jobs[a.Members[task].Name] != nil { // the agent is ending that task, and the queue will show its end
-					return false
-				}
+			if a.Members[task].Name == s.job.spec.Name {
+				continue
+			}
+			if earlier := t.jobs[a.Members[task].Name]; earlier != nil && earlier.submitted && !earlier.verdict.Record.Ended {
+				return false // it is being cancelled, and may still write its files
+			}
+			if other, isAlive := a.alive[task]; isAlive {
 				err := fmt.Errorf("%w: this task is still in Slurm's queue as %s, for example after scontrol requeue; "+
 					"wait for its end, or cancel it", ErrRejected, other.ID)
 				t.deliverAll([]*submission{s}, Result{Err: err})

@@ -30,6 +30,7 @@ func keepsQueue(t *testing.T, c *cluster) {
 		"retry": retriesArray, "pause": pausesArray, "chain": retriesDownChain, "mail": mailsLikeSlurm,
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
 		"files": placesFilesInTurn, "requeue": refusesRequeuedTask, "again": replacesRunningArray,
+		"turns": keepsTurnsAfterRetry,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
@@ -173,6 +174,7 @@ func refusesRequeuedTask(u *user) {
 func replacesRunningArray(u *user) {
 	in := inDir("again")
 	const array = `consort sbatch -J again --name again --array=1-2 --wrap 'echo start >>order
+		trap "sleep 3; echo saved >>order; exit 1" TERM
 		until [ -e go ]; do sleep 0.1; done; echo end >>order'`
 	last := u.ok(in + "exec 2>said; " + array + ` >said; next=$(consort sbatch --parsable -d afterany:again --wrap 'echo next >>order')
 		consort sbatch --parsable -d afterany:$next --wrap 'echo last >>order'`)
@@ -180,7 +182,21 @@ func replacesRunningArray(u *user) {
 
 	u.ok(in + strings.Replace(array, "--array", "--again --array", 1))
 	u.until(in + "grep -c start order | grep -x 4")
-	u.ok(in+"touch go; consort job wait "+last+"; xargs <order", "start start start start end end next last")
+	u.ok(in+"touch go; consort job wait "+last+"; xargs <order", "start start saved saved start start end end next last")
+}
+
+func keepsTurnsAfterRetry(u *user) {
+	in := inDir("turns")
+	u.ok(in + `touch go1; consort sbatch --name early --array=1-2 --wrap 'until [ -e go$SLURM_ARRAY_TASK_ID ]; do sleep 0.1; done
+			[ $SLURM_ARRAY_TASK_ID = 2 -o -e fixed ]' --hold -J early
+		consort sbatch --name late --array=1-2 -d aftercorr:early --wrap 'touch ran$SLURM_ARRAY_TASK_ID'
+		scontrol release name=early`)
+	u.until("consort sweep get early -o json | jq -e '.counts.failed == 1'")
+
+	u.ok(in + "consort sweep retry early; touch go2") // the retry is held
+	u.until(in + "test -e ran2")
+	u.ok(in + "test ! -e ran1; touch fixed; scontrol release name=early")
+	u.until(in + "test -e ran1")
 }
 
 func placesFilesInTurn(u *user) {
