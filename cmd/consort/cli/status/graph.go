@@ -193,7 +193,10 @@ func (p *Project) addInput(t *task, in input) {
 	isWanted := isProduct && maker != t && !exists(in.path) // a deleted leftover is computed again
 	if maker != nil && made.SHA256 != "" && (isWanted || !p.isLeftover(made.Step, resolved)) {
 		in.maker = maker
-		t.needs = append(t.needs, need{task: maker, path: in.path, isDoubt: in.Access != script.Read})
+		isDoubt := in.Access != script.Read
+		if !isDoubt || made.Size > 0 { // no site sees the read of an empty file; it counts again when it gets content
+			t.needs = append(t.needs, need{task: maker, path: in.path, isDoubt: isDoubt})
+		}
 	}
 	t.inputs = append(t.inputs, in)
 }

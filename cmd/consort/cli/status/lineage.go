@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
@@ -80,6 +81,9 @@ func (t *task) hasWritten(path string) bool {
 
 // judgeKept looks at a file that a task has taken from an earlier run, and reports whether the user must delete it.
 func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *history.Step) bool {
+	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
+		return false
+	}
 	source := p.changedSource(ctx, origin)
 	if source == "" {
 		return false

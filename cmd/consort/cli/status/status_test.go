@@ -37,7 +37,11 @@ func newWorld(t *testing.T) *world {
 func (w *world) write(path string) {
 	w.clock++
 	_ = os.MkdirAll(filepath.Dir(path), 0o700) // or the write fails
-	if err := os.WriteFile(path, fmt.Append(nil, w.clock), 0o600); err != nil {
+	content := fmt.Append(nil, w.clock)
+	if filepath.Base(path) == "void" {
+		content = nil
+	}
+	if err := os.WriteFile(path, content, 0o600); err != nil {
 		w.Fatal(err)
 	}
 }
@@ -179,6 +183,8 @@ func TestStatesAndCommands(t *testing.T) {
 	const chain = "fit <model <a.fits >chain; plot <chain <style >fig; "
 	for _, c := range []struct{ events, line, commands string }{
 		{chain + "edit notes.md", "[fig] up to date", ""},
+		{"a <n >x >void; edit n; b <n ?void >y", "[y] up to date", "a"},
+		{"a <n >void; a <n ?void >x; edit n; a <n ?void >x", "[x] up to date", ""},
 		{chain + "edit model", "[fig] out of date: needs chain", "fit plot"},
 		{chain + "edit style", "[chain] up to date", "plot"},
 		{chain + "other >b.fits", "[chain] up to date", ""},
