@@ -65,11 +65,17 @@ func (s *Script) mentionedAmong(paths []string) map[string]bool {
 				return isMatch && (part == p || strings.Contains(pattern, "*"))
 			})
 		}
-		if isMentioned && !s.hasOutputsIn(p) { // otherwise the script probably writes there
+		if isMentioned && !s.hasOutputsIn(p) && !s.isOverwritten(p) { // otherwise the script probably writes there
 			mentioned[p] = true
 		}
 	}
 	return mentioned
+}
+
+// isOverwritten reports whether the script redirects its output into a file.
+func (s *Script) isOverwritten(p string) bool {
+	redirection := regexp.MustCompile(`[^>]> *["']?` + regexp.QuoteMeta(strings.ToValidUTF8(p, "?")) + `(?:["'\s;]|$)`)
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.source)), redirection.Match)
 }
 
 var variablePart = lazyregexp.New(`\$?\{[^}]*\}?|\$\w+|%[\d.]*[a-z]`)
