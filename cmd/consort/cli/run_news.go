@@ -55,7 +55,7 @@ func (r *scriptRun) holdNotes() (release func()) {
 	return func() {
 		timer.Stop()
 		if r.script != nil && r.script.Origin.Step != nil {
-			r.news.Drop(r.script.Origin.HasDelivered)
+			r.news.Drop(r.script.Origin.HasDeliveredAt)
 		}
 		r.news.Release()
 	}

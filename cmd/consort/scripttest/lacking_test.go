@@ -46,6 +46,30 @@ func TestPatternOfIgnoredFiles(t *testing.T) {
 	u.ok(in+"echo true >>resid.sh; consort run resid.sh", warning)
 }
 
+func TestFirstRunLacksData(t *testing.T) {
+	u := atDev(t)
+	in := enter("first")
+	const doubt = "may be out of date: the script seems to use data, which the job did not get"
+	u.ok(in + `mkdir data old; echo 1 >data/a.dat; echo 1 >old/a.txt; printf 'data\nold\n' >.gitignore
+		echo 'cat data/*.dat >fig 2>/dev/null; true' >fig.sh; echo 'mkdir -p old; echo 2 >old/b.txt' >copy.sh
+		` + commitAll)
+	u.ok(in+"consort run copy.sh", "!Warning")
+	u.ok(in + "consort run fig.sh; consort run fig.sh")
+
+	u.want(1, in+"consort status --check", doubt, "consort run --with data fig.sh", "--ignore data", "!use old")
+	u.ok(in + "consort run --with data fig.sh; consort status --check")
+
+	u.ok(in+"consort run --without data fig.sh; consort status --check", "!Warning", "!Hint")
+}
+
+func TestDismissedMention(t *testing.T) {
+	u := atDev(t)
+	in := enter("dismissed")
+	u.ok(in + `mkdir data; echo 1 >data/a.dat; echo data >.gitignore; echo 'echo data/ >fig' >fig.sh
+		` + commitAll + "consort run fig.sh")
+	u.ok(in+"consort status --ignore data; consort run fig.sh; consort status --check", "!Hint")
+}
+
 func TestAdviceFitsTheFailure(t *testing.T) {
 	u := atDev(t)
 	in := enter("advice")

@@ -39,6 +39,7 @@ func (s *Script) warnOfMentions() {
 		delete(s.notes, topic)
 		for _, p := range paths {
 			if mentioned[p] {
+				s.mentioned = append(s.mentioned, p)
 				s.NoteMention(p, version)
 				s.notes.Add(warning, p)
 			} else {

@@ -158,6 +158,8 @@ type Script struct {
 	files    *selection.List // that the job gets; a stored sweep can have fewer than are selected
 	notes    news.Notes
 
+	mentioned []string // see warnOfMentions
+
 	resolved map[string]string        // see withoutLinks
 	realDirs map[string]realDir       // see withoutLinks
 	received map[string]history.Input // by local path; set by Sources

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"consort/cmd/consort/cli/history"
 	"consort/shared/delivery"
 	"consort/shared/script"
 	"consort/shared/userapi"
@@ -181,6 +182,17 @@ func (o *Origin) IsDeletedOutput(p string) bool {
 func (o *Origin) HasDelivered(p string) bool {
 	_, isOutput := o.Step.Outputs[delivery.WithoutLinks(o.Local(p))]
 	return isOutput
+}
+
+// HasDeliveredAt is HasDelivered for a path and all files below it.
+func (o *Origin) HasDeliveredAt(p string) bool {
+	local := delivery.WithoutLinks(o.Local(p))
+	for output := range o.Step.Outputs {
+		if history.IsWithin(output, local) {
+			return true
+		}
+	}
+	return false
 }
 
 // given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.

@@ -13,19 +13,17 @@ func (t *task) mayFailAgain() bool {
 	return t.mustRun && (t.state == Failed || t.last().HasFailed)
 }
 
-// isCorrected reports whether a command has never succeeded, and its script has since replaced one of its outputs with
-// other arguments. Repeating the command would overwrite that result.
+// isCorrected reports whether a command has never succeeded, and its script or program has since succeeded with other
+// arguments. The command was probably mistyped, and repeating it could overwrite the later result.
 func (p *Project) isCorrected(t *task) bool {
-	if t.done == nil || t.done.IsMake() || t.done.Sweep != "" || t.firstFailure() != t.steps[0] {
+	if t.done == nil || t.done.Sweep != "" || t.firstFailure() != t.steps[0] {
 		return false
 	}
-	for path := range t.done.Outputs {
-		later := p.byStep[p.makerOf(path)]
-		if later != nil && later != t && isSameScript(later, t) && !p.makerOf(path).HasFailed {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.tasks, func(later *task) bool {
+		s := later.done
+		hasSucceeded := s != nil && !s.HasFailed && s.Started.After(t.last().Started)
+		return hasSucceeded && (isSameScript(later, t) || s.IsMake() && t.done.IsMake())
+	})
 }
 
 // failuresLast moves the failed tasks, and those that need them, behind the others. So they hold up no other command.

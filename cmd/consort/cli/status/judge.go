@@ -23,6 +23,7 @@ type verdict struct {
 	mustForce bool          // a sweep would find no change by itself
 	buildsAll bool          // make needs -B
 	obstacle  string        // why no command helps
+	mentioned []string      // see findMentioned
 	edited    []string      // outputs that are not the user's own inputs, see edits.go
 	awaited   *history.Step // the run whose files will replace those here
 
@@ -110,7 +111,7 @@ func (p *Project) judge(ctx context.Context, t *task) {
 	case slices.Contains(last.Options, history.Option{Name: "rows", Value: "-"}):
 		t.obstacle = "its rows came from standard input"
 	case p.isCorrected(t):
-		t.obstacle = "a later command has replaced the output of " + title(last)
+		t.obstacle = title(last) + " has never succeeded, and was run again with other arguments"
 		p.isExplained[t.obstacle] = true // by failureHints
 	}
 }

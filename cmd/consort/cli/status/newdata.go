@@ -233,6 +233,35 @@ func (p *Project) judgeLacking(t *task) {
 			return
 		}
 	}
+
+	t.mentioned = p.findMentioned(t.done)
+	if t.mentioned != nil {
+		t.outdate(MaybeOutdated, "the script seems to use "+p.some(t.mentioned)+", which the job did not get")
+	}
+}
+
+// findMentioned returns the paths of which "consort run" has warned, except those to which a job has written since. A
+// makefile also names the files that it only builds or deletes.
+func (p *Project) findMentioned(s *history.Step) (paths []string) {
+	for _, name := range s.Inputs.Mentioned {
+		path := s.Local(name)
+		isDismissed := slices.Contains(s.Inputs.Ignored, path)
+		if exists(path) && !isDismissed && !s.IsMake() && !p.record.HasOutputsAt(p.withoutLinks(path)) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// mentionHints says how to dismiss the guesses of findMentioned.
+func (p *Project) mentionHints(shell Shell) (hints []string) {
+	for _, t := range p.tasks {
+		if t.mentioned != nil {
+			hints = append(hints, "If "+title(t.done)+" does not need "+p.some(t.mentioned)+
+				", run: consort status --ignore "+shell.quote(p.shown(t.mentioned[0])))
+		}
+	}
+	return hints
 }
 
 // hints has one hint for each directory with new files. A task that runs again anyway needs none.
@@ -285,6 +314,9 @@ func (t *task) options() []history.Option {
 		for _, path := range s.Inputs.Additions() {
 			options = append(options, history.Option{Name: "with", Value: path})
 		}
+		for _, path := range t.mentioned {
+			options = append(options, history.Option{Name: "with", Value: project.Dir{Here: s.Dir}.Shown(path)})
+		}
 	}
 	return slices.DeleteFunc(options, func(o history.Option) bool {
 		isExcluded := func(path string) bool { return excludes(s, []string{o.Value}, path) }
@@ -331,6 +363,7 @@ func (p *Project) Ignore(path string) (steps []*history.Step) {
 		}
 
 		if t.done != nil && t.done.Inputs != nil {
+			files = append(files, p.findMentioned(t.done)...)
 			for name := range t.done.Inputs.Lacking {
 				if file := t.done.Local(name); history.IsWithin(p.withoutLinks(file), path) {
 					delete(t.done.Inputs.Lacking, name)

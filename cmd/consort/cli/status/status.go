@@ -144,6 +144,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	}
 	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
 	r.Warnings = append(p.warnings, p.unbuiltWarnings(ctx, p.tasks)...)
+	r.Hints = append(r.Hints, p.mentionHints(shell)...)
 	r.Hints = append(r.Hints, p.failureHints()...)
 	return r
 }
