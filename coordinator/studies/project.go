@@ -42,9 +42,8 @@ const (
 
 // projectNotes has what the warnings say about the projects of all jobs.
 type projectNotes struct {
-	makers     map[string]string // by job: why it is no step, or ""
-	untraced   map[string]names  // by that reason
-	replaced   names
+	makers     map[string]string   // by job: why it is no step, or ""
+	untraced   map[string]names    // by that reason
 	leftOut    map[string]bool     // the jobs that have produced the untraced files
 	unobserved map[string]int      // jobs by the reason
 	withHidden int                 // jobs
@@ -163,7 +162,6 @@ func (w *Study) follow(v *state.View, r *record, f *projectfiles.File) (userapi.
 	}
 	w.linked[f.SHA256] = true
 	if f.IsReplaced && !w.Jobs.Projects().MayBeAppendedTo(f) {
-		w.notes.replaced[f.Name()] = true
 		recorded.Replaced = true
 		return recorded, nil
 	}
@@ -287,10 +285,6 @@ func (w *Study) warnOfProjects(v *state.View) error {
 	}
 	if notes.withHidden > 0 {
 		w.addGap("a step is missing: %s read outputs of jobs that are not shared with you", study.Count(notes.withHidden, "job"))
-	}
-	if len(notes.replaced) > 0 {
-		w.warn("a script has replaced the output of its own earlier run, and may have read it first (%s); that run is not "+
-			"in the record, and a reproduction runs without that output", notes.replaced.text(shownNames))
 	}
 	for _, reason := range slices.Sorted(maps.Keys(notes.unobserved)) {
 		w.warn("the reads of %s were not observed (%s), so all uploaded files count as inputs",

@@ -86,7 +86,7 @@ func (s *Service) newStudy(p auth.Principal) *Study {
 		addresses: map[string]bool{}, hidden: map[string]bool{}, counted: map[string]bool{}, sent: map[string]sentFile{},
 		linked: map[string]bool{},
 		notes: projectNotes{leftOut: map[string]bool{},
-			makers: map[string]string{}, untraced: map[string]names{}, replaced: names{}, unobserved: map[string]int{}},
+			makers: map[string]string{}, untraced: map[string]names{}, unobserved: map[string]int{}},
 	}
 }
 

@@ -70,8 +70,8 @@ func (c *crateExport) some(names []string) string {
 
 func (c *crateExport) sayDoubts() {
 	report := &c.export.Report
-	if len(report.Missing) > 0 {
-		c.insist("Included, though since changed or deleted (leave out with --without): %s", c.some(report.Missing))
+	if len(report.MissingToShow) > 0 {
+		c.insist("Included, though since changed or deleted (leave out with --without): %s", c.some(report.MissingToShow))
 	}
 	c.sayList("These files remain in the crate, but are gone from the project; check that none of them should be "+
 		"excluded, because --without can miss a file that has moved and changed",

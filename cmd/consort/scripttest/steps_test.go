@@ -98,13 +98,13 @@ func replacedFiles(u *user) {
 	u.ok(in+export+"table; "+runCrate, "3 steps with 3 jobs", "!earlier run")
 
 	// Setting the times and patching both leave a doubt.
-	const note = "which the original job replaced and may have read: "
+	const note = "an earlier run, which is not in the crate: "
 	in = enter("doubt/scripts")
 	u.ok(in + `mkdir out; echo 'echo 1 >out/a; touch out/a' >anew.sh; consort run anew.sh; consort run anew.sh`)
-	u.ok(in+export+"out/a --data=false; "+runCrate, "job of anew: identical", note+"out/a")
+	u.ok(in+export+"out/a --data=false; "+runCrate, "job of anew: identical", "!earlier run")
 	u.ok(in + `echo 'printf 1 1<>../b' >more.sh; consort run --fetch ../b sh -c 'echo 22 >../b'
 		consort run --with ../b --fetch ../b more.sh; consort run --with ../b --fetch ../b more.sh`)
-	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"b", "\nb: different", "an earlier run, which is not in the crate")
+	u.want(1, in+export+"../b; "+runCrate, "job of more: different", note+"b", "\nb: different")
 
 	in = enter("appended")
 	u.ok(in + `echo 'echo $1 >>bands' >add.sh; consort run add.sh g; consort run add.sh r`)

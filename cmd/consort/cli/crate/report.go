@@ -29,8 +29,8 @@ type ProjectReport struct {
 	Staying      []string `json:"staying,omitempty"`           // gone from their paths, so that --without may have missed them
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 
-	// These are the parts of Empty and Unknown that are worth a message. UnknownSteps has the outputs of jobs.
-	EmptyToShow, UnknownToShow []string `json:"-"`
+	// These are the parts of Missing, Empty and Unknown that are worth a message. UnknownSteps has the outputs of jobs.
+	MissingToShow, EmptyToShow, UnknownToShow []string `json:"-"`
 }
 
 // announce says what the crate will have, and sets chosen, Size and Report.
@@ -216,6 +216,10 @@ func (e *Export) reportIncluded() {
 		e.Report.EmptyToShow = e.namesWhere(func(f *entry) bool { return isEmpty(f) && (e.DryRun || f.mayHavePrivateName()) })
 		e.Report.Missing = e.namesWhere(func(en *entry) bool {
 			return en.goesIn() && en.Kind == rocrate.OfResult && en.isMoved && !mayBeMissed(en)
+		})
+		current := e.namesWhere(func(en *entry) bool { return en.goesIn() && en.Kind == rocrate.OfResult && !en.isMoved })
+		e.Report.MissingToShow = slices.DeleteFunc(slices.Clone(e.Report.Missing), func(name string) bool {
+			return !e.DryRun && slices.Contains(current, name) // a later step has rebuilt the file
 		})
 	} else if e.Data {
 		sayNames(e.Warnf, "With --data, the crate contains each script's whole directory, so check it before you "+

@@ -146,9 +146,7 @@ func (r *Run) checkReads(s *submission, j *row) error {
 
 	for f := range j.ProjectFiles() {
 		if f.Replaced {
-			s.step.note("the step runs without an output of an earlier run, which the original job replaced "+
-				"and may have read", r.Crate.NameOf(j.Code, f.Path))
-			j.lacksReplaced = true
+			j.replaced = append(j.replaced, r.Crate.NameOf(j.Code, f.Path))
 			continue
 		}
 

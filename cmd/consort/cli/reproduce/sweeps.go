@@ -45,7 +45,7 @@ type row struct {
 	hasOwnInputs   bool          // see absentFiles.supplied
 	hadHiddenFiles bool          // see rocrate.Source.HasHidden
 	hasNewInputs   bool
-	lacksReplaced  bool // see userapi.GroupFile.Replaced
+	replaced       []string // see userapi.GroupFile.Replaced
 
 	lacks []string // files that the original has read or may have read, and that the crate lacks
 }

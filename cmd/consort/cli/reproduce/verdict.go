@@ -255,8 +255,9 @@ func circumstances(old *row, j *userapi.JobRecord) (all []string) {
 	if old.hasOwnInputs {
 		all = append(all, "inputs: your files from --input may differ from the author's")
 	}
-	if old.lacksReplaced {
-		all = append(all, "inputs: the original job had the output of an earlier run, which is not in the crate")
+	if old.replaced != nil {
+		all = append(all, "inputs: the original job had the output of an earlier run, which is not in the crate: "+
+			project.Some(slices.Compact(slices.Sorted(slices.Values(old.replaced)))))
 	}
 	facts := j.Payload().Facts
 	add("processor", old.facts.Processor, facts.Processor)
