@@ -87,9 +87,9 @@ func TestLacksGit(t *testing.T) {
 
 func TestLacksProgram(t *testing.T) {
 	for log, want := range map[string]bool{
-		"FileNotFoundError: [Errno 2] No such file or directory: 'gnuplot'": true,
-		"sh: 1: gnuplot: not found":                                         true,
-		"ModuleNotFoundError: No module named 'emcee'":                      false,
+		"in _execute_child\nFileNotFoundError: [Errno 2] No such file or directory: 'gnuplot'": true,
+		"sh: 1: gnuplot: not found":                    true,
+		"ModuleNotFoundError: No module named 'emcee'": false,
 	} {
 		if got := LacksProgram(log); got != want || !LacksSoftware(log) {
 			t.Errorf("%q: got %v, want %v, and missing software", log, got, want)

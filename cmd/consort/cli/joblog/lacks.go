@@ -40,7 +40,7 @@ var (
 		`no rule to make|missing|failed to|(error|problem) (open|read)ing|not a (file|directory)`)
 	missesGit     = lazyregexp.New(`(?i)not a git repo|GitRepositoryError|["'/]\.git\b[^.]|unable to detect version`)
 	missesPackage = lazyregexp.New(`ModuleNotFoundError|ImportError|No module named|no package called`)
-	missesProgram = lazyregexp.New(`(: |command )not found|could not be (started|found)|exit code 127|No such file or directory: '[\w-]+'`)
+	missesProgram = lazyregexp.New(`(: |command )not found|could not be (started|found)|exit code 127|in _execute_child`)
 	pathLike      = lazyregexp.New(`'[^']+'|"[^"]+"|‘[^’]+’|[^\s"'‘’:,;()<>=\x60]+`)
 )
 
