@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,7 +50,7 @@ are up to date but the server could not be asked whether a result was retracted 
 	cmd.Flags().StringArrayVar(&edits.forget, "forget", nil, "stop tracking this `output`, job or sweep, and stop "+
 		"suggesting its command; repeatable")
 	cmd.Flags().StringArrayVar(&edits.ignore, "ignore", nil, "do not report this `path` any more as a new data file, or "+
-		"as the missing file of a sweep's row; repeatable")
+		"as a missing file; repeatable")
 	cmd.Flags().StringArrayVar(&edits.accept, "accept", nil, "accept the present content of this `input` after a "+
 		"harmless edit, so that its results stay up to date; repeatable")
 	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "take over the records of this `directory`, after you have moved "+
@@ -171,8 +172,8 @@ func ignoreFiles(record *history.Record, top string, names []string) error {
 	for _, name := range names {
 		steps := status.New(record, top, top).Ignore(realPath(name))
 		if name == "" || steps == nil {
-			return fmt.Errorf("--ignore %s: consort status does not report this path as new data or as the "+
-				"missing file of a row", name)
+			return fmt.Errorf("--ignore %s: consort status does not report this path as new data or as a "+
+				"missing file", name)
 		}
 		for _, s := range steps {
 			if err := record.Save(s); err != nil {
@@ -271,9 +272,14 @@ func (a *App) printStatusTable(entries []status.Entry) error {
 	return a.printTable(a.makeRoom([]string{"FILE", "MADE BY", "WHEN", "STATE"}, rows, "WHEN", "MADE BY"), rows)
 }
 
-// fileCells returns one cell for each line of an entry. A sweep, or a job with many outputs, has one line.
+// fileCells returns one cell for each line of an entry. A sweep, or a job with many outputs, has one line. A program
+// stands for its object files.
 func fileCells(e status.Entry) []string {
 	const mostLines = 5
+	if results := slices.DeleteFunc(slices.Clone(e.Files), status.IsBuildFile); len(results) > 0 {
+		e.Files = results
+	}
+
 	switch {
 	case len(e.Files) == 0:
 		return []string{""}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/history"
 	"consort/shared/lazyregexp"
@@ -38,7 +39,7 @@ func (p *Project) findIntermediates() {
 				p.isIntermediate[p.withoutLinks(in.path)] = true
 			}
 		}
-		for _, path := range t.buildFiles() {
+		for _, path := range slices.Concat(t.buildFiles(), t.byProducts()) {
 			p.isIntermediate[path] = true
 		}
 		if t.done == nil || !t.done.IsMake() {
@@ -55,6 +56,40 @@ func (p *Project) findIntermediates() {
 	for _, t := range p.tasks {
 		p.addSnapshots(t)
 	}
+}
+
+// byProducts returns the outputs that the user does not need: by "consort status --ignore", or because a notebook has
+// other results than its executed copy.
+func (t *task) byProducts() (paths []string) {
+	if t.done == nil || t.done.Inputs == nil {
+		return nil
+	}
+	for _, path := range t.files {
+		isNotebookCopy := len(t.files) > 1 && strings.HasSuffix(path, ".executed.ipynb")
+		if isNotebookCopy || slices.Contains(t.done.Inputs.Ignored, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// deletedOutputs returns the outputs whose absence asks for a run.
+func (p *Project) deletedOutputs(t *task) []string {
+	if t.done == nil || t.done.Kind != history.Run {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(t.files), func(path string) bool { return p.isIntermediate[path] || exists(path) })
+}
+
+// deletionHints says how to do without the deleted outputs.
+func (p *Project) deletionHints(shell Shell) []string {
+	for _, t := range p.tasks {
+		if deleted := p.deletedOutputs(t); t.isIntact && len(deleted) > 0 {
+			return []string{"If you no longer need a missing output, dismiss that file or its directory, as in: " +
+				"consort status --ignore " + shell.quote(p.shown(deleted[0]))}
+		}
+	}
+	return nil
 }
 
 var numbers = lazyregexp.New(`\d+`)

@@ -21,7 +21,7 @@ func (p *Project) judgeEdit(ctx context.Context, t *task, made history.Product) 
 		return true
 	}
 
-	t.lack(p.shown(made.Path) + " was edited")
+	t.lack(made.Path, p.shown(made.Path)+" was edited")
 	t.edited = append(t.edited, made.Path)
 	t.mustForce = true
 	return false

@@ -29,7 +29,9 @@ type verdict struct {
 
 	hasSharedChange bool // in a file that all rows of a sweep get
 
-	lacking string // says which deleted or edited output is wanted, see lack
+	lacking  string   // says which deleted or edited output is wanted, see lack
+	lacked   []string // these outputs
+	isIntact bool     // all other outputs are up to date
 
 	assumption string // under which it is up to date, see blind.go
 }
@@ -68,7 +70,8 @@ func (v *verdict) repeat(reason string) {
 
 // lack asks for a run that restores a deleted or edited output. That says nothing against the results of later tasks, so
 // the state changes only after these have inherited it.
-func (v *verdict) lack(reason string) {
+func (v *verdict) lack(path, reason string) {
+	v.lacked = append(v.lacked, path)
 	v.lacking = cmp.Or(v.lacking, reason)
 	v.repeat("")
 }
@@ -219,7 +222,7 @@ func (p *Project) judgeOutput(ctx context.Context, t *task, path string) {
 
 	switch {
 	case change == history.Missing && !p.isIntermediate[path]:
-		t.lack(p.shown(path) + " is missing")
+		t.lack(path, p.shown(path)+" is missing")
 	case p.facts.isRetracted(path, made.Job, made.Result, made.Content):
 		t.outdate(Outdated, p.shown(path)+" is retracted")
 		t.mustForce = true
@@ -335,7 +338,7 @@ func (p *Project) propagate() {
 					again = true
 				}
 				if isDue && !n.mustRun && n.isDeleted() {
-					n.lack(fmt.Sprintf("%s needs the deleted %s", title(t.last()), p.shown(n.path)))
+					n.lack(p.withoutLinks(n.path), fmt.Sprintf("%s needs the deleted %s", title(t.last()), p.shown(n.path)))
 					again = true
 				}
 			}
@@ -344,6 +347,7 @@ func (p *Project) propagate() {
 
 	for _, t := range p.tasks {
 		if t.lacking != "" {
+			t.isIntact = t.state == UpToDate && t.done != nil && t.done.Sweep == ""
 			t.find(Outdated, t.lacking)
 		}
 	}

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
@@ -94,12 +95,17 @@ func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 	return files
 }
 
-// lostFiles returns the files of a run that make has kept, that another command has read, and that are gone.
+// lostFiles returns the files of a run that make has kept, that are gone, and whose content lives on: another command has
+// read them, or they are objects, which a later run has linked.
 func (p *Project) lostFiles(s *history.Step) (lost []string) {
 	isGone := map[string]bool{}
 	for _, path := range p.record.Current(s) {
-		if p.isKeptByMake(s, path) && !exists(path) {
-			isGone[path] = true
+		if !p.isKeptByMake(s, path) || exists(path) {
+			continue
+		}
+		isGone[path] = true
+		if slices.Contains(objectTypes, filepath.Ext(path)) {
+			lost = append(lost, path)
 		}
 	}
 	if len(isGone) == 0 {

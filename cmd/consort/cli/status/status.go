@@ -145,12 +145,16 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
 	r.Warnings = append(p.warnings, p.unbuiltWarnings(ctx, p.tasks)...)
 	r.Hints = append(r.Hints, p.mentionHints(shell)...)
+	r.Hints = append(r.Hints, p.deletionHints(shell)...)
 	r.Hints = append(r.Hints, p.failureHints()...)
 	return r
 }
 
 func (p *Project) entriesOf(t *task) (entries []Entry) {
-	if t.done != nil {
+	switch {
+	case t.isIntact:
+		entries = p.lackingEntries(t)
+	case t.done != nil:
 		e := p.entry(t.done, p.shownFiles(t), t.state, t.reason)
 		if t.state == UpToDate {
 			e.Reason = cmp.Or(e.Reason, t.assumption)
@@ -184,6 +188,21 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 			what = "sweep " + s.Sweep
 		}
 		entries = append(entries, p.entry(s, nil, p.facts.progressOf(s), what))
+	}
+	return entries
+}
+
+// lackingEntries keeps the deleted and edited outputs of a task apart from its correct ones.
+func (p *Project) lackingEntries(t *task) []Entry {
+	lacked := slices.Compact(slices.Sorted(slices.Values(t.lacked)))
+	entries := []Entry{p.entry(t.done, lacked, t.state, t.reason)}
+
+	others := slices.DeleteFunc(slices.Clone(t.files), func(path string) bool {
+		_, isLacked := slices.BinarySearch(lacked, path)
+		return isLacked || !exists(path)
+	})
+	if len(others) > 0 {
+		entries = append(entries, p.entry(t.done, others, UpToDate, t.assumption))
 	}
 	return entries
 }

@@ -55,6 +55,8 @@ func (w *world) do(events string) {
 			w.write(filepath.Join(w.dir, words[1]))
 		case "rm":
 			_ = os.Remove(filepath.Join(w.dir, words[1]))
+		case "ignore":
+			New(w.record, w.dir, w.dir).Ignore(filepath.Join(w.dir, words[1]))
 		case "accept":
 			w.accept(filepath.Join(w.dir, words[1]))
 		default:

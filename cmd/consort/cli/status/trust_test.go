@@ -44,7 +44,9 @@ func TestHarmlessChanges(t *testing.T) {
 		{model + "edit m.c; make; rm exe", "m.c has changed", "make exe:1"},
 		{model + "edit m.c; make; rm exe; gmake <m.c >other", "m.c has changed", "make exe:1"},
 		{model + "edit m.c; make; rm exe; accept m.c", "[out] up to date", ""},
-		{model + "edit m.c; make; rm m.o", "built before your edit of m.c", ""},
+		{model + "edit m.c; make; rm m.o", "m.c has changed", "make exe:1"},
+		{"make <a.c <b.c >a.o >b.o >exe; sim <exe >out; edit b.c; edit a.c; make <a.c >a.o >exe; sim <exe >out; " +
+			"rm a.o; rm b.o; rm exe", "b.c has changed", "make sim"},
 		{"make <Makefile >exe; sim <exe >out; edit Makefile; make <Makefile; rm exe", "Makefile has changed", "make sim"},
 		{"make <m <k >a >b; sim <b >out; edit m; make <m >a; rm b", "[out] up to date", ""},
 		{model + "rm exe; edit par", "exe:1 needs the deleted exe", "make exe:1"},
@@ -52,7 +54,7 @@ func TestHarmlessChanges(t *testing.T) {
 		{"make <m.c >m.o >lib.a; rm lib.a", "lib.a is missing", "make"},
 		{"make <par >star.mod >fig; rm star.mod", "star.mod is missing", "make"},
 
-		{samples + "sim <big >out; edit par", "par was edited\n[out] up to date", "gen sim"},
+		{samples + "sim <big >out; edit par", "par was edited\n[big] up to date: \n[out] up to date", "gen sim"},
 		{own + "edit notes", "[big par] up to date: \n[out] up to date", ""},
 		{own + "edit par", "[big par] up to date: \n[out] out of date: par has changed", "sim"},
 		{own + "edit s", "commands overwrite your edits of these files, so copy them first: par", "gen sim"},
@@ -71,8 +73,10 @@ func TestHarmlessChanges(t *testing.T) {
 		{snapshots + "rm x.40", "[x.10 x.20 x.30 x.50 x.60 z] up to date", ""},
 		{snapshots + "rm x.10; rm x.20; rm x.30; rm x.40; rm x.50; rm x.60", "[fig] up to date", ""},
 		{snapshots + "rm x.20; rm x.40; edit p", "[fig] out of date: needs x.20", "sim plot"},
-		{snapshots + "rm z", "out of date: z is missing\n[fig] up to date", "sim plot"},
-		{"sim >fig1 >fig2; tex <fig1 >pdf; rm fig2", "fig2 is missing\n[pdf] up to date", "sim tex"},
+		{snapshots + "rm z", "[z] out of date: z is missing\n[x.10 ", "sim plot"},
+		{"sim >fig1 >fig2; tex <fig1 >pdf; rm fig2", "fig2 is missing\n[fig1] up to date: \n[pdf] up to date", "sim tex"},
+		{"sim >fig >dump; rm dump; ignore dump", "[fig] up to date", ""},
+		{"nb >fig >a.executed.ipynb; rm a.executed.ipynb", "[fig] up to date", ""},
 		{chain + "sum <chain >s; rm chain; edit style", "[s] up to date", "fit plot sum"},
 
 		{chain + "rm chain", "[fig] up to date", ""},
