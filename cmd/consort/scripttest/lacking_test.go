@@ -57,6 +57,7 @@ func TestFirstRunLacksData(t *testing.T) {
 	u.ok(in + "consort run fig.sh; consort run fig.sh")
 
 	u.want(1, in+"consort status --check", doubt, "consort run --with data fig.sh", "--ignore data", "!use old")
+	u.want(1, in+"consort run echo 2 >data/b.dat; consort status --check", doubt)
 	u.ok(in + "consort run --with data fig.sh; consort status --check")
 
 	u.ok(in+"consort run --without data fig.sh; consort status --check", "!Warning", "!Hint")

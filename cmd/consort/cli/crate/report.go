@@ -6,6 +6,7 @@ import (
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
+	"consort/cmd/consort/cli/status"
 	"consort/shared/config"
 	"consort/shared/rocrate"
 	"consort/shared/script"
@@ -219,7 +220,8 @@ func (e *Export) reportIncluded() {
 		})
 		current := e.namesWhere(func(en *entry) bool { return en.goesIn() && en.Kind == rocrate.OfResult && !en.isMoved })
 		e.Report.MissingToShow = slices.DeleteFunc(slices.Clone(e.Report.Missing), func(name string) bool {
-			return !e.DryRun && slices.Contains(current, name) // a later step has rebuilt the file
+			isRebuilt := slices.Contains(current, name)
+			return !e.DryRun && (isRebuilt || status.IsBuildFile(name))
 		})
 	} else if e.Data {
 		sayNames(e.Warnf, "With --data, the crate contains each script's whole directory, so check it before you "+

@@ -181,8 +181,8 @@ func (in *Inputs) Narrow() {
 	in.Index = nil
 	in.reads = nil
 	maps.DeleteFunc(in.Files, func(path string, f Input) bool {
-		isNewLog := f.Size == 0 && isLog(path) // as of "| tee run.log"; the reads of empty files are always unknown
-		return f.Access == script.NotRead || f.Access == script.MaybeRead && isNewLog
+		isEmpty := f.Size == 0 && (IsLog(path) || !in.IsBlind()) // a site never clears an empty file, but sees its reads
+		return f.Access == script.NotRead || f.Access == script.MaybeRead && isEmpty
 	})
 
 	isRead := map[string]bool{}

@@ -52,7 +52,7 @@ func (s *Step) noteUpdates() {
 		case out.SHA256 == "":
 		case f.Access == script.Read:
 			f.IsUpdated = true
-		case isLog(path): // old lines belong there
+		case IsLog(path): // old lines belong there
 		case f.Size > 0 && out.Size > f.Size:
 			f.IsUpdated = beginsWith(path, f.Content)
 		}
@@ -72,4 +72,5 @@ func beginsWith(path string, start Content) bool {
 	return err == nil && hex.EncodeToString(hash.Sum(nil)) == start.SHA256
 }
 
-func isLog(path string) bool { return filepath.Ext(path) == ".log" || filepath.Base(path) == "log" }
+// IsLog reports whether a file has the name of a log.
+func IsLog(path string) bool { return filepath.Ext(path) == ".log" || filepath.Base(path) == "log" }

@@ -168,6 +168,16 @@ func (s *Step) Key() string {
 	return filelist.Hash([]byte(text))[:16]
 }
 
+// HasOutputsAt reports whether the step has delivered a path without links, or a file below it.
+func (s *Step) HasOutputsAt(path string) bool {
+	for output := range s.Outputs {
+		if IsWithin(output, path) {
+			return true
+		}
+	}
+	return false
+}
+
 // Line returns the script with its arguments and redirections.
 func (s *Step) Line() string {
 	return shellword.Join(s.Words) + shellword.Redirections(s.Stdin, s.Stdout, shellword.Quote)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"consort/cmd/consort/cli/history"
 	"consort/shared/delivery"
 	"consort/shared/script"
 	"consort/shared/userapi"
@@ -186,13 +185,7 @@ func (o *Origin) HasDelivered(p string) bool {
 
 // HasDeliveredAt is HasDelivered for a path and all files below it.
 func (o *Origin) HasDeliveredAt(p string) bool {
-	local := delivery.WithoutLinks(o.Local(p))
-	for output := range o.Step.Outputs {
-		if history.IsWithin(output, local) {
-			return true
-		}
-	}
-	return false
+	return o.Step.HasOutputsAt(delivery.WithoutLinks(o.Local(p)))
 }
 
 // given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.

@@ -15,6 +15,9 @@ import (
 // because the state of that run says whether the file would be different today.
 func (p *Project) compare(ctx context.Context, path string, in history.Input) history.Change {
 	change := p.disk.CompareInput(ctx, path, in)
+	if change == history.Edited && p.isSameProgram(ctx, path, in) {
+		return history.Same
+	}
 	if change != history.Missing {
 		return change
 	}
@@ -58,15 +61,15 @@ func (p *Project) findIntermediates() {
 	}
 }
 
-// byProducts returns the outputs that the user does not need: by "consort status --ignore", or because a notebook has
-// other results than its executed copy.
+// byProducts returns the outputs that the user does not need: by "consort status --ignore", or because they are
+// logs or executed notebooks of a command with other results.
 func (t *task) byProducts() (paths []string) {
 	if t.done == nil || t.done.Inputs == nil {
 		return nil
 	}
 	for _, path := range t.files {
-		isNotebookCopy := len(t.files) > 1 && strings.HasSuffix(path, ".executed.ipynb")
-		if isNotebookCopy || slices.Contains(t.done.Inputs.Ignored, path) {
+		isReport := history.IsLog(path) || strings.HasSuffix(path, ".executed.ipynb")
+		if isReport && len(t.files) > 1 || slices.Contains(t.done.Inputs.Ignored, path) {
 			paths = append(paths, path)
 		}
 	}

@@ -240,13 +240,13 @@ func (p *Project) judgeLacking(t *task) {
 	}
 }
 
-// findMentioned returns the paths of which "consort run" has warned, except those to which a job has written since. A
+// findMentioned returns the paths of which "consort run" has warned, except those to which the job has written. A
 // makefile also names the files that it only builds or deletes.
 func (p *Project) findMentioned(s *history.Step) (paths []string) {
 	for _, name := range s.Inputs.Mentioned {
 		path := s.Local(name)
 		isDismissed := slices.Contains(s.Inputs.Ignored, path)
-		if exists(path) && !isDismissed && !s.IsMake() && !p.record.HasOutputsAt(p.withoutLinks(path)) {
+		if exists(path) && !isDismissed && !s.IsMake() && !s.HasOutputsAt(p.withoutLinks(path)) {
 			paths = append(paths, path)
 		}
 	}

@@ -3,7 +3,7 @@
 //   - graph.go: the commands in the client's record, and what each needs
 //   - server.go: what only the server knows; judge.go: the states
 //   - changes.go: accepted edits and deleted intermediate files; make.go: the files that make has left alone
-//   - unbuilt.go: edits that these files lack
+//   - unbuilt.go: edits that these files lack; rebuilt.go: programs that differ although their sources do not
 //   - edits.go: outputs that the user has edited
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
