@@ -50,9 +50,30 @@ func Parse(dir string, texts map[string]string) Set {
 
 	all := Set{}
 	for dir, text := range mains {
-		all[dir] = parseMakefile(included + text)
+		m := parseMakefile(included + text)
+		m.rules = append(m.rules, parseMakefile(withoutElse(included+text)).rules...)
+		all[dir] = m
 	}
 	return all
+}
+
+// withoutElse keeps only the first branch of each condition. In the whole text, a variable has the value of the last one.
+func withoutElse(text string) string {
+	var kept strings.Builder
+	var isInElse []bool // for each open condition
+	for line := range strings.Lines(text) {
+		switch word := conditionWord.FindString(strings.TrimLeft(line, " ")); {
+		case strings.HasPrefix(word, "if"):
+			isInElse = append(isInElse, false)
+		case word == "else" && len(isInElse) > 0:
+			isInElse[len(isInElse)-1] = true
+		case word == "endif" && len(isInElse) > 0:
+			isInElse = isInElse[:len(isInElse)-1]
+		case !slices.Contains(isInElse, true):
+			kept.WriteString(line)
+		}
+	}
+	return kept.String()
 }
 
 // Needs returns the direct and indirect prerequisites of some files. Those with a "%" count only if they are known,
@@ -79,6 +100,7 @@ func (all Set) MayBeTarget(file string) bool {
 
 var (
 	makeAssignment = lazyregexp.New(`^\s*(?:export\s+|override\s+)?([\w.-]+)\s*(:*=|\?=|\+=)(.*)`)
+	conditionWord  = lazyregexp.New(`^(ifn?eq|ifn?def|else|endif)\b`)
 	makeReference  = lazyregexp.New(`\$[({][^(){}]*[)}]`)
 )
 

@@ -49,3 +49,11 @@ func TestEditsThatChangeRecipe(t *testing.T) {
 		}
 	}
 }
+
+func TestVariableOfFirstBranch(t *testing.T) {
+	const text = "ifneq ($(OS), Windows_NT)\n\tEXT=o\nelse\n\tEXT=obj\nendif\n%.$(EXT): %.c all.h\n\tcc -c $<\n"
+	needed := Parse(".", map[string]string{"Makefile": text}).Needs([]string{"a.o"}, nil)
+	if !needed["all.h"] {
+		t.Errorf("a.o needs %v, want all.h", needed)
+	}
+}
