@@ -57,7 +57,7 @@ func rebuiltSummary(steps []*reproduce.Step) string {
 	var names []string
 	for _, s := range steps {
 		for _, f := range s.Files {
-			if f.Word == reproduce.Rebuilt {
+			if f.Word == reproduce.Rebuilt && !slices.Contains(names, f.Title()) {
 				names = append(names, f.Title())
 			}
 		}

@@ -18,6 +18,14 @@ func TestRebuiltProgramWithDebugInformation(t *testing.T) {
 	u.want(1, in+"sed -i s/1/2/ m.c; consort run make -B; consort status --check", "out of date: m has changed")
 }
 
+func TestRestoredFigureKeepsLaterResults(t *testing.T) {
+	u := atDev(t)
+	in := enter("restored")
+	u.ok(in + `echo 'echo A >fig; echo A >mid' >sim.sh; echo 'cat mid >sum' >sum.sh
+		consort run sim.sh; cp fig ~/old-fig; sed -i s/A/B/g sim.sh; consort run sim.sh; consort run sum.sh`)
+	u.ok(in+"cp ~/old-fig fig; rm mid; consort status", "fig was edited", "!has changed")
+}
+
 func TestEmptyFileIsNoInput(t *testing.T) {
 	u := atDev(t)
 	in := enter("blank")

@@ -4,6 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
+
+	"consort/shared/script"
 )
 
 // WithoutUndone returns the record without the runs whose outputs below a directory are again those of an earlier run, as
@@ -12,12 +14,28 @@ func (r *Record) WithoutUndone(ctx context.Context, disk *Disk, dir string) *Rec
 	kept := New()
 	kept.stateDir = r.stateDir
 	onDisk := map[string]Product{}
-	for _, s := range r.Steps() {
-		if s.Kind != Run || !r.isUndone(ctx, disk, dir, s, onDisk) {
-			kept.Add(s)
+	var later []*Step
+	for _, s := range slices.Backward(r.Steps()) {
+		if s.Kind != Run || !r.isUndone(ctx, disk, dir, s, onDisk) || r.isReadBy(later, s) {
+			later = append(later, s)
 		}
 	}
+	for _, s := range slices.Backward(later) {
+		kept.Add(s)
+	}
 	return kept
+}
+
+// isReadBy reports whether one of some steps has read an output of a run. Their results need that run as their origin.
+func (r *Record) isReadBy(steps []*Step, run *Step) bool {
+	for _, s := range steps {
+		for path, in := range r.LoadInputs(s).Files {
+			if in.Access == script.Read && in.Job != "" && in.Job == run.Outputs[path].Job {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // isUndone reports whether an earlier output has taken the place of one of a step's outputs, and all others are gone or

@@ -234,12 +234,16 @@ func (w *walk) skip(p string, why Reason) {
 	}
 }
 
+var separateCopies = news.Topic{
+	Text:    "The job gets a link and its target as separate copies, so changing one does not change the other",
+	IsAside: true,
+}
+
 // checkLinks looks for the ways in which the copy of a link's target differs from the link.
 func (w *walk) checkLinks() {
 	for _, p := range w.links {
 		if target := w.Shown(delivery.WithoutLinks(w.Local(p))); w.Has(target) {
-			w.remark("Warning: the job gets a link and its target as separate copies, so changing one does not "+
-				"change the other", p+" and "+target)
+			w.remarks.Add(separateCopies, p+" and "+target)
 		}
 	}
 }

@@ -125,7 +125,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	case s.HasFailed && s.Sweep != "":
 		t.outdate(Failed, "not all rows have completed")
 	case s.HasFailed:
-		t.outdate(Failed, "job "+s.ID+" has not completed")
+		t.outdate(Failed, "job "+s.ID+" did not complete")
 	}
 	if t.isBlind() && !s.Inputs.IsWhole {
 		t.find(Unknown, "reads were not observed: "+s.Inputs.Unobserved)
