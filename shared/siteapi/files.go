@@ -16,6 +16,8 @@ type AttemptFiles struct {
 	Reads []byte `json:"reads,omitempty"`
 	// Unobserved is why the site could not observe reads, as in "the file system does not record access times".
 	Unobserved string `json:"unobserved,omitempty"`
+	// OnlyNode means that the files which Reads clears were not read on the job's node. Other nodes were not observed.
+	OnlyNode bool `json:"onlyNode,omitempty"`
 }
 
 // MaxReads leaves room for the other facts: a command of the log has Reads twice, as stored and as signed.
