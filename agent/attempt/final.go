@@ -81,7 +81,8 @@ func (r *record) finalFiles(on *workspace.OnDisk, sent upload.Manifest) *siteapi
 	}
 
 	files := &siteapi.AttemptFiles{
-		AllSent: sent.IsWhole && !r.LeftBehind, Home: sent.Home, Removed: r.Removed, Reads: r.Reads, Unobserved: r.Unobserved,
+		AllSent: sent.IsWhole && !r.LeftBehind, Home: sent.Home, Removed: r.Removed,
+		Reads: r.Reads, Unobserved: r.Unobserved, OnlyNode: r.OnlyNode,
 	}
 	hasNothingToLose := files.AllSent && (sent.Parts == 0 || sent.IsCheckpoint)
 	if isPersonal && !hasNothingToLose && on.Dir.HasStarted() {

@@ -140,7 +140,7 @@ func signedFiles(f *siteapi.AttemptFiles) *siteapi.AttemptFiles {
 	if f == nil || f.Reads == nil && f.Unobserved == "" {
 		return nil
 	}
-	return &siteapi.AttemptFiles{Reads: f.Reads, Unobserved: f.Unobserved}
+	return &siteapi.AttemptFiles{Reads: f.Reads, Unobserved: f.Unobserved, OnlyNode: f.OnlyNode}
 }
 
 // shortArgv returns the command line, cut after maxArgv bytes.

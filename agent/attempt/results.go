@@ -158,7 +158,9 @@ func (a *Attempt) commit(ctx context.Context) error {
 	failpoint.Here("agent-before-commit")
 	answer, err := a.rt.Client.Commit(ctx, a.Ref(), message)
 	if client.IsTooLarge(err) && signedFiles(message.Facts.Files) != nil { // the results are more important
-		return a.save(journal.Sealed, a.rt.Journal.PutUnsynced, func(r *record) { r.Final, r.Reads, r.Unobserved = nil, nil, "" })
+		return a.save(journal.Sealed, a.rt.Journal.PutUnsynced, func(r *record) {
+			r.Final, r.Reads, r.Unobserved, r.OnlyNode = nil, nil, "", false
+		})
 	}
 	if err != nil {
 		return err

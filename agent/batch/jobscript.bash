@@ -187,6 +187,7 @@ fi
 note_logs start
 announce started
 prepare_report
+start_read_watcher
 
 # Slurm records the session of the process that submits a job; see leftjobs.go.
 read -r _ _ _ _ _ session _ <"/proc/$$/stat"

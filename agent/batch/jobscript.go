@@ -40,7 +40,7 @@ type JobScript struct {
 }
 
 // ScriptProgram is what a Program has in addition if it is a JobScript. Of the Program, the wrapper then uses Job, Epoch,
-// Args, Srun, WorkDir as the directory to sync, and Env as additions to the variables of the batch job.
+// Args, Srun, WatcherDir, WorkDir as the directory to sync, and Env as additions to the variables of the batch job.
 type ScriptProgram struct {
 	Header    []string
 	StartDir  string
@@ -75,12 +75,12 @@ func (p Program) jobScriptWrapper(dir string) string {
 	lines := slices.Concat([]string{"#!/bin/bash -p"}, s.Header)
 	for _, v := range [][2]string{
 		{"dir", dir}, {"news", newsOf(dir)}, {"job", p.Job}, {"epoch", epoch}, {"workdir", s.StartDir},
-		{"in_place", inPlace}, {"srun", p.Srun}, {"array_task", s.Task},
+		{"in_place", inPlace}, {"srun", p.Srun}, {"array_task", s.Task}, {"watcher_dir", p.WatcherDir},
 	} {
 		lines = append(lines, v[0]+"="+quote(v[1]))
 	}
 	variables := append(p.environment(), JobVariable+"="+p.Job, EpochVariable+"="+epoch)
-	parts := markersText + nodesText + killsText + memoryText + p.outputsScript() + ProbesScript
+	parts := markersText + nodesText + killsText + memoryText + p.outputsScript() + ProbesScript + WatcherScript
 	lines = append(lines, p.rerunValues(dir, variables)...)
 	lines = append(lines,
 		nameMark+ids.BatchName(p.Job, p.Epoch),

@@ -94,6 +94,7 @@ sync_report() {
 report_end() {
 	! has_new_refusals || until_written create "$dir/refusals"
 	use_probes
+	end_read_watcher
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || until_written write_exit "$1" sync
 	sync_report

@@ -32,6 +32,7 @@ ask_nodes() {
 check_early() (
 	trap '' TERM
 	[ ! -e "$dir/refused" ] && create "$dir/refused" || exit 0
+	[ -z "$read_watcher" ] || command : <"$dir/probe-unread" # tells the watcher that not the code opens all files now
 	refused=$(refused_files @OWN@)
 	[ -n "$refused" ] || exec rm -f "$dir/refused"
 	signal_group TERM # the attempt fails in any case

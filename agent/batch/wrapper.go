@@ -67,6 +67,9 @@ type Program struct {
 	// Home is the absolute path of the code's home folder, or empty. Its files count as the code's, as those in WorkDir.
 	Home string
 
+	// WatcherDir has the watcher, which the wrapper starts next to a code on one node. Empty: no reads are watched.
+	WatcherDir string
+
 	// Reports are commands that report versions. They run at the same time before Args, in the same environment. If one
 	// fails, the code runs all the same. See ReadReport.
 	Reports [][]string
@@ -243,7 +246,8 @@ func (p Program) script(dir string) string {
 		"@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
 		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", killsText+memoryText, "@WATCH@", p.watchScript(),
 		"@LAUNCHER@", p.launcherScript()+p.ownStepsScript(), "@SRUN@", quote(p.Srun),
-		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(), "@PROBES@", ProbesScript,
+		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(), "@PROBES@", ProbesScript+WatcherScript,
+		"@WATCHER@", quote(p.WatcherDir),
 	).WriteString(&text, wrapperText)
 	return text.String()
 }

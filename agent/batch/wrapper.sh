@@ -25,6 +25,7 @@ sampler=
 spent=0 # seconds of the run limit that are over when the code starts
 has_tasks=
 srun=@SRUN@
+watcher_dir=@WATCHER@
 
 @ID@
 @MARKERS@
@@ -60,6 +61,7 @@ signal_group() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/d
 end_code() { signal_group "$1"; }
 await_steps() { :; }
 
+start_read_watcher
 @REPORTS@@VARIABLES@@SHORTEN@@LAUNCHER@[ -z "$caught" ] || finish 143 signal
 
 # A shell starts background processes with INT and QUIT ignored, and so the code.

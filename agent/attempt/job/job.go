@@ -37,6 +37,8 @@ type Job struct {
 	// WatchInstall sets the hooks of a request for packages, and is followed by a call of end. It is nil for a trial job,
 	// which has no agent that would look after an installation.
 	WatchInstall func(*environment.Request) (end func())
+	// WatcherDir is as in batch.Program. WatchReads sets it, before the wrapper is written.
+	WatcherDir string
 }
 
 func (j *Job) Ref() siteapi.AttemptRef {

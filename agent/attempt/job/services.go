@@ -79,6 +79,8 @@ type Services struct {
 
 	// RetryTurn is held by the attempt that tries again after a full disk.
 	RetryTurn sync.Mutex
+
+	watcher watcherCopy
 }
 
 // WrapperOptions are what the wrapper must know about the batch system.

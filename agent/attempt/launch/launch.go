@@ -110,6 +110,9 @@ func NewPlan(r *workspace.Ready) Plan {
 	if r.Packages != "" {
 		p.DataFolders = append(p.DataFolders, r.Packages)
 	}
+	if r.WatcherDir != "" && r.Sandboxed {
+		p.DataFolders = append(p.DataFolders, r.WatcherDir)
+	}
 	if site.Packages != nil && r.Sandboxed { // a job sees no environment but its own
 		folder, _ := r.PackageFolder(site.Packages) // only codes with packages need it
 		p.HiddenDir = folder.Dir
@@ -154,6 +157,7 @@ func WriteWrapper(r *workspace.Ready, p batch.Program) error {
 	p.Job, p.Epoch, p.Variables = r.Lease.Job, r.Lease.Epoch, r.Wrapper.Variables
 	p.WorkDir, p.Stdout, p.Stderr = r.Dir.Work(), r.Dir.MetaFile(jobdir.Stdout), r.Dir.MetaFile(jobdir.Stderr)
 	p.Home = r.Dir.Home()
+	p.WatcherDir = r.WatcherDir
 	if slices.Contains(p.Env, "TMPDIR="+r.Dir.Tmp()) { // neither the policy nor the definition has chosen another
 		p.TmpDir = r.Dir.Tmp()
 	}

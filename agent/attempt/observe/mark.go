@@ -1,4 +1,5 @@
-// Package observe finds out from access times which files a job has read. DESIGN.md has the rules and their reasons.
+// Package observe finds out which files a job has read, from access times and from the watcher on its node. DESIGN.md has
+// the rules and their reasons.
 package observe
 
 import (
@@ -27,12 +28,16 @@ type markedFile struct {
 	File
 	Before   state `json:"before,omitzero"` // zero: the file could not be marked
 	HasSpare bool  `json:"spare,omitempty"` // see addSpareBlock
+	// IsUndated means that the access time could not be set. Only the watcher can see a read then.
+	IsUndated bool `json:"undated,omitempty"`
 }
 
 // Marks is the state of a job's files before its start. It is stored as JSON.
 type Marks struct {
 	Files  []markedFile `json:"files"`
 	Probes probes       `json:"probes"`
+	// IsWatched means that the watcher has got the list of these files.
+	IsWatched bool `json:"watched,omitempty"`
 }
 
 // Mark dates the access times of files back, and creates the probes in a directory below the root. From then on, only
@@ -94,12 +99,9 @@ func (m *marker) mark(f File) markedFile {
 	}
 
 	accessed := unix.NsecToTimespec(placed.Mtim.Nano() - int64(markAge))
-	if unix.UtimesNanoAt(dir, name, []unix.Timespec{accessed, placed.Mtim}, unix.AT_SYMLINK_NOFOLLOW) != nil {
-		return marked
-	}
-	if before, err := statAt(dir, name); err == nil && before.Accessed < before.Modified {
-		marked.Before = before
-	}
+	err = unix.UtimesNanoAt(dir, name, []unix.Timespec{accessed, placed.Mtim}, unix.AT_SYMLINK_NOFOLLOW)
+	marked.Before, _ = statAt(dir, name) // zero after an error
+	marked.IsUndated = err != nil || marked.Before.Accessed >= marked.Before.Modified
 	return marked
 }
 

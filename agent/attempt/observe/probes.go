@@ -30,7 +30,7 @@ func (m *marker) createProbes(dir string) probes {
 	return probes{
 		Read:   m.createProbe(path.Join(dir, batch.ReadProbe)),
 		Copied: m.createProbe(path.Join(dir, batch.CopyProbe)),
-		Unread: m.createProbe(path.Join(dir, "probe-unread")),
+		Unread: m.createProbe(path.Join(dir, batch.UnreadProbe)),
 	}
 }
 
@@ -51,7 +51,7 @@ func (m *marker) createProbe(p string) markedFile {
 func (p probes) check(t *tree) (problem string, isDisturbed bool) {
 	isAccessed := map[markedFile]bool{}
 	for _, probe := range []markedFile{p.Read, p.Copied, p.Unread} {
-		if probe.Before == (state{}) {
+		if probe.Before == (state{}) || probe.IsUndated {
 			return "the site cannot set access times", true
 		}
 		after, err := t.stat(probe.Path)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/jobfile"
+	"consort/agent/readwatch"
 	"consort/shared/script"
 )
 
@@ -20,6 +21,7 @@ import (
 type Report struct {
 	Reads      script.Reads `json:"reads"`                // for each File
 	Unobserved string       `json:"unobserved,omitempty"` // see siteapi.AttemptFiles
+	OnlyNode   bool         `json:"onlyNode,omitempty"`   // likewise
 }
 
 // Add adds the report of an earlier attempt whose files the job has received.
@@ -30,6 +32,7 @@ func (r *Report) Add(earlier Report) {
 	}
 	r.Reads.Add(earlier.Reads)
 	r.Unobserved = cmp.Or(r.Unobserved, earlier.Unobserved)
+	r.OnlyNode = r.Unobserved == "" && (r.OnlyNode || earlier.OnlyNode)
 }
 
 // Doubt turns "not read" into "may have been read".
@@ -43,6 +46,8 @@ type Job struct {
 	Held Held
 	// OwnReads is called only if the job has written a file that it has received. It may be nil.
 	OwnReads func() OwnReads
+	// WasRequeued means that the batch system has started the job again in the same directory.
+	WasRequeued bool
 	// Logs are the paths that were replaced by a log before the script started.
 	Logs []string
 	// Original calls use with the content that a file had before the job.
@@ -54,6 +59,7 @@ type observer struct {
 	job         Job
 	problem     string // see probes.check
 	isDisturbed bool
+	watched     *readwatch.Report // nil: there is none
 }
 
 // Report compares the files with their marks. It reads some of them, so only the first report is exact.
@@ -61,15 +67,21 @@ func (m *Marks) Report(ctx context.Context, root *os.Root, job Job) Report {
 	o := observer{tree: newTree(root), job: job}
 	defer o.close()
 	o.problem, o.isDisturbed = m.Probes.check(o.tree)
+	var unwatched string
+	o.watched, unwatched = m.watched(root, job)
 
 	reads := make(script.Reads, len(m.Files))
 	for i, f := range m.Files {
 		if f.Path != "" && !slices.Contains(job.Logs, f.Path) {
-			reads[i] = o.access(ctx, f)
+			reads[i] = o.addWatched(f, o.access(ctx, f))
 		}
 	}
 	m.addImports(root, reads)
-	return Report{Reads: reads, Unobserved: o.problem}
+
+	if o.problem != "" && o.watched == nil {
+		return Report{Reads: reads, Unobserved: o.problem + ", and " + unwatched}
+	}
+	return Report{Reads: reads, OnlyNode: o.problem != ""}
 }
 
 func (o *observer) access(ctx context.Context, f markedFile) script.Access {
@@ -135,12 +147,14 @@ func (o *observer) accessOfWritten(ctx context.Context, f markedFile, after stat
 
 // showsRead is false for an old access time that was copied from another file, as by cp -p.
 func (o *observer) showsRead(f markedFile, after state) bool {
-	return !o.isDisturbed && after.Accessed > f.Before.Accessed+int64(markAge/2)
+	return !o.isDisturbed && !f.IsUndated && after.Accessed > f.Before.Accessed+int64(markAge/2)
 }
 
 func (o *observer) showsNoRead(f markedFile, after state) bool {
-	leavesTrace := o.problem == "" && f.Before.Size > 0 && !f.MayBeCached
-	return leavesTrace && after.Accessed == f.Before.Accessed
+	if f.Before.Size == 0 || f.MayBeCached {
+		return false
+	}
+	return o.clearsOnNode(f) || o.problem == "" && !f.IsUndated && after.Accessed == f.Before.Accessed
 }
 
 func readIf(isCertain bool) script.Access {
@@ -183,8 +197,8 @@ func (m *Marks) addImports(root *os.Root, reads script.Reads) {
 	}
 }
 
-// OwnReads has the access times that the agent's snapshots have caused, by inode. An NFS server ignores O_NOATIME. It is
-// stored as JSON.
+// OwnReads has the files that the agent's snapshots have read, by inode, with the access times that these reads have
+// caused. An NFS server ignores O_NOATIME. It is stored as JSON.
 type OwnReads map[uint64]ownRead
 
 type ownRead struct {
@@ -192,12 +206,13 @@ type ownRead struct {
 	After  int64 `json:"after"`
 }
 
-// Record calls read, which reads the file, and reports whether that has changed the access time.
+// Record calls read, which reads the file, and reports whether OwnReads has changed.
 func (own OwnReads) Record(f *os.File, read func()) bool {
 	before, errBefore := statAt(int(f.Fd()), "")
 	read()
 	after, errAfter := statAt(int(f.Fd()), "")
-	if errBefore != nil || errAfter != nil || after.Accessed == before.Accessed {
+	_, isKnown := own[after.Inode]
+	if errBefore != nil || errAfter != nil || isKnown && after.Accessed == before.Accessed {
 		return false
 	}
 	own[after.Inode] = ownRead{Before: own.undo(before).Accessed, After: after.Accessed}

@@ -152,6 +152,7 @@ type Findings struct {
 	Removed    []byte `json:"removed,omitempty"`    // see siteapi.AttemptFiles
 	Reads      []byte `json:"reads,omitempty"`      // likewise
 	Unobserved string `json:"unobserved,omitempty"` // likewise
+	OnlyNode   bool   `json:"onlyNode,omitempty"`   // likewise
 }
 
 // Collected are the outputs of a job, before their upload.

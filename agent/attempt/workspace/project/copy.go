@@ -56,6 +56,9 @@ func (c *Copy) Prepare(ctx context.Context, b *definition.Bundle, site *job.Perm
 		return nil, err
 	}
 
+	if !c.IgnoreReads {
+		c.WatchReads()
+	}
 	if earlier := c.findInterrupted(d); earlier != nil {
 		return c.continueInterrupted(ctx, described, earlier)
 	}

@@ -71,6 +71,9 @@ func (c *Copy) markFiles(ctx context.Context, r *workspace.Ready) error {
 	c.Close() // of an earlier preparation
 	marks, held := observe.Mark(ctx, root, "meta", files)
 	c.held = held
+	if c.WatcherDir != "" {
+		marks.ListForWatcher(root)
+	}
 	orderChangeTimes(ctx, r) // only now, because each mark renews a change time
 	marks.AcceptChangeTimes(root)
 	return c.Dir.WriteOwn(jobdir.MarksFile, storedMarks{Marks: *marks, Start: start, Earlier: r.Interrupted})
@@ -160,6 +163,7 @@ func (c *Copy) observedJob(ctx context.Context, dir jobdir.Dir, start string) ob
 		return c.Cache.Use(sum, use)
 	}}
 	job.OwnReads = sync.OnceValue(func() observe.OwnReads { return ownReads(dir) })
+	job.WasRequeued = batch.WasRequeued(dir.Meta())
 	if dir == c.Dir {
 		job.Held = c.held
 	}
@@ -184,6 +188,7 @@ func setReads(e *workspace.Ended, report observe.Report) {
 
 	e.Reads = encoded
 	e.Unobserved = report.Unobserved
+	e.OnlyNode = report.OnlyNode
 }
 
 // countPassedOn counts the files whose old content becomes a result without a read: the targets of symbolic links, and
@@ -215,7 +220,7 @@ func countPassedOn(e *workspace.Ended, b *definition.Bundle, folder script.Folde
 			reads[i] = max(reads[i], script.MaybeRead)
 		}
 	}
-	setReads(e, observe.Report{Reads: reads, Unobserved: e.Unobserved})
+	setReads(e, observe.Report{Reads: reads, Unobserved: e.Unobserved, OnlyNode: e.OnlyNode})
 }
 
 func (c *Copy) Peek(f workspace.WrittenFile, open func() (*os.File, error), use func(*os.File) error) error {

@@ -1,0 +1,193 @@
+package readwatch
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"syscall"
+)
+
+// Why a watcher gives up.
+const (
+	noInotify  = "the node has no inotify instance left for the watcher (fs.inotify.max_user_instances)"
+	noWatches  = "the node has too few inotify watches for the job's directories (fs.inotify.max_user_watches)"
+	lostEvents = "the watcher has lost events (fs.inotify.max_queued_events)"
+	noFiles    = "the watcher cannot read the job's directories"
+)
+
+var problems = []string{noInotify, noWatches, lostEvents, noFiles}
+
+// events leaves out IN_ACCESS and IN_MODIFY. A job can cause millions of them, and a memory map causes none.
+const events = syscall.IN_OPEN | syscall.IN_CLOSE_NOWRITE | syscall.IN_CLOSE_WRITE | syscall.IN_MOVED_FROM |
+	syscall.IN_MOVED_TO | syscall.IN_DELETE | syscall.IN_ONLYDIR | syscall.IN_DONT_FOLLOW
+
+// isOpen is Opened for a file that nobody has closed yet. The first close tells how it was opened.
+const isOpen Use = 'O'
+
+// watcher works in the directory meta/.
+type watcher struct {
+	inotify int
+	problem string
+
+	hashes   []uint64
+	uses     []byte           // for each hash
+	watches  []int            // for each directory
+	prefixes map[int32]uint64 // by watch: the hash of the directory's path, with a slash
+
+	buffer [64 << 10]byte
+}
+
+// start adds a watch for each directory of the list.
+func (w *watcher) start() {
+	var err error
+	if w.inotify, err = syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC); err != nil {
+		w.problem = noInotify
+		return
+	}
+
+	w.prefixes = map[int32]uint64{}
+	err = w.readList(func(dir string) error {
+		watch, err := syscall.InotifyAddWatch(w.inotify, "../"+dir, events)
+		w.watches = append(w.watches, watch)
+		w.prefixes[int32(watch)] = hashOf(dir + "/")
+		return err
+	})
+	switch {
+	case errors.Is(err, syscall.ENOSPC):
+		w.problem = noWatches
+	case err != nil:
+		w.problem = noFiles
+	}
+	w.uses = bytes.Repeat([]byte{byte(Unopened)}, len(w.hashes))
+}
+
+// readList sets the hashes unless they are known, and visits the directories. Their paths would take much memory.
+func (w *watcher) readList(visit func(dir string) error) error {
+	f, err := os.Open(ListFile)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	r := bufio.NewReader(f)
+	header := make([]byte, len(listHeader)+8)
+	if _, err := io.ReadFull(r, header); err != nil || !bytes.HasPrefix(header, []byte(listHeader)) {
+		return syscall.EINVAL
+	}
+	count := binary.LittleEndian.Uint64(header[len(listHeader):])
+	if w.hashes == nil {
+		w.hashes = make([]uint64, count)
+	}
+	for i := range w.hashes {
+		if _, err := io.ReadFull(r, header[:8]); err != nil {
+			return err
+		}
+		w.hashes[i] = binary.LittleEndian.Uint64(header)
+	}
+
+	for {
+		dir, err := r.ReadString(0)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := visit(dir[:len(dir)-1]); err != nil {
+			return err
+		}
+	}
+}
+
+// readEvents empties the kernel's queue.
+func (w *watcher) readEvents() {
+	for w.problem == "" {
+		n, err := syscall.Read(w.inotify, w.buffer[:])
+		switch {
+		case errors.Is(err, syscall.EAGAIN):
+			return
+		case errors.Is(err, syscall.EINTR):
+		case err != nil:
+			w.problem = lostEvents
+		default:
+			w.noteAll(w.buffer[:n])
+		}
+	}
+}
+
+// noteAll takes whole events, as inotify(7) describes them.
+func (w *watcher) noteAll(data []byte) {
+	for len(data) > 0 {
+		watch := int32(binary.NativeEndian.Uint32(data))
+		mask := binary.NativeEndian.Uint32(data[4:])
+		end := syscall.SizeofInotifyEvent + binary.NativeEndian.Uint32(data[12:])
+		name := bytes.TrimRight(data[syscall.SizeofInotifyEvent:end], "\x00")
+		data = data[end:]
+
+		if mask&(syscall.IN_Q_OVERFLOW|syscall.IN_UNMOUNT) != 0 {
+			w.problem = lostEvents
+		}
+		if i, isListed := slices.BinarySearch(w.hashes, addToHash(w.prefixes[watch], name)); isListed {
+			w.uses[i] = byte(nextUse(Use(w.uses[i]), mask))
+		}
+	}
+}
+
+// nextUse ignores what happens after the first write or replacement, because that is about the job's own content.
+func nextUse(use Use, event uint32) Use {
+	const replaces = syscall.IN_DELETE | syscall.IN_MOVED_TO
+	switch {
+	case use != Unopened && use != isOpen:
+		return use
+	case event&(syscall.IN_CLOSE_NOWRITE|syscall.IN_MOVED_FROM) != 0:
+		return Read
+	case event&syscall.IN_CLOSE_WRITE != 0:
+		return Opened
+	case event&replaces != 0 && use == Unopened:
+		return Replaced
+	case event&syscall.IN_OPEN != 0:
+		return isOpen
+	}
+	return use
+}
+
+// directoryUses has Unknown for each directory that is no longer the watched one. A file system that gives a directory
+// a new inode would otherwise hide the events of its files.
+func (w *watcher) directoryUses() (uses []byte) {
+	err := w.readList(func(dir string) error {
+		watch, _ := syscall.InotifyAddWatch(w.inotify, "../"+dir, events) // -1 is no watch either
+		use := Unknown
+		if len(uses) < len(w.watches) && watch == w.watches[len(uses)] {
+			use = Unopened
+		}
+		uses = append(uses, byte(use))
+		return nil
+	})
+	if err != nil {
+		w.problem = noFiles
+	}
+	return uses
+}
+
+// report ends the watch.
+func (w *watcher) report() []byte {
+	var dirs []byte
+	w.readEvents()
+	if w.problem == "" {
+		dirs = w.directoryUses()
+	}
+	if w.problem != "" {
+		return []byte(reportHeader + w.problem + "\n")
+	}
+
+	for i, use := range w.uses {
+		if Use(use) == isOpen {
+			w.uses[i] = byte(Opened)
+		}
+	}
+	return slices.Concat([]byte(reportHeader+"\n"), w.uses, dirs)
+}
