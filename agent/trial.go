@@ -16,6 +16,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/observe"
 	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/agent/policy"
@@ -45,6 +46,9 @@ type Trial struct {
 	Resources siteapi.Resources  // what is 0 is as small as the partition allows
 	RunLimit  time.Duration      // 0: a minute
 	MPI       bool               // the site's launcher starts the command once for each task
+
+	// Observed gets what the site can observe of a script's reads, if the job has ended. It may be nil.
+	Observed func(observe.Report)
 }
 
 // BatchCheck examines the batch system of a site for package doctor. It works while the agent runs.
@@ -140,7 +144,7 @@ func (a *Agent) queryCapabilities(ctx context.Context, where batch.Placement) (s
 // Run runs a trial job, and returns its standard output. See trial.Run for its errors.
 func (b *BatchCheck) Run(ctx context.Context, t Trial) (output string, err error) {
 	err = b.withTrial(ctx, t, func(rt *job.Services, lease siteapi.Lease) error {
-		output, err = trial.Run(ctx, rt, lease)
+		output, err = trial.Run(ctx, rt, lease, t.Observed)
 		return err
 	})
 	return output, err

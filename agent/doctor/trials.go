@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"consort/agent"
+	"consort/agent/attempt/observe"
 	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/agent/policy"
@@ -32,7 +33,12 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 			continue
 		}
 
-		output, err := t.runPlain(ctx, has, t.withPackages(site, trialCommand(site)))
+		var reads []Result
+		plain := agent.Trial{Command: t.withPackages(site, trialCommand(site))}
+		if !hasRun && !site.IgnoreReads {
+			plain.Observed = func(r observe.Report) { reads = []Result{judgeReads(r)} }
+		}
+		output, err := t.runPlain(ctx, has, plain)
 		switch {
 		case errors.Is(err, trial.ErrNotShared):
 			return append(all, ok("trial job", "it was accepted"), problem("work folder", err.Error(),
@@ -47,7 +53,7 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		case hasRun:
 			all = append(all, ok("trial job", "it also ran"+t.forRule()))
 		default:
-			all, hasRun = slices.Concat(all, readTrial(site, output), t.checkPackages(site, output), t.checkSoftware(ctx)), true
+			all, hasRun = slices.Concat(all, readTrial(site, output), reads, t.checkPackages(site, output), t.checkSoftware(ctx)), true
 		}
 		if !site.IsPersonal() { // its owner would pay for a GPU, and starts tasks in scripts
 			all = append(all, t.runLarger(ctx, has)...)
@@ -55,6 +61,19 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		all = append(all, t.checkCodes(ctx, site)...)
 	}
 	return all
+}
+
+// judgeReads says what the site can observe. Jobs run in any case.
+func judgeReads(r observe.Report) Result {
+	const check = "reads of scripts"
+	switch {
+	case r.Unobserved != "":
+		return ok(check, "warning: the provenance will list every uploaded file as an input, because "+r.Unobserved+
+			`; see "Observing reads" in docs/sites/file-system.md`)
+	case r.OnlyNode:
+		return ok(check, "the watcher observes them for jobs on one node; access times do not show those of other nodes")
+	}
+	return ok(check, "access times show them on all nodes")
 }
 
 // trials runs trial jobs where the jobs of some rules run.
@@ -94,12 +113,13 @@ func (t *trials) placed(job agent.Trial) agent.Trial {
 }
 
 // runPlain runs the smallest job. Many partitions with GPUs accept only jobs that use one.
-func (t *trials) runPlain(ctx context.Context, has siteapi.Capabilities, command []string) (string, error) {
-	output, err := t.run(ctx, agent.Trial{Command: command})
+func (t *trials) runPlain(ctx context.Context, has siteapi.Capabilities, job agent.Trial) (string, error) {
+	output, err := t.run(ctx, job)
 	if refusal := new(trial.Refusal); !errors.As(err, &refusal) || refusal.Advice != "" || has.GPUs == 0 {
 		return output, err
 	}
-	output, withGPU := t.run(ctx, agent.Trial{Command: command, Resources: siteapi.Resources{GPUs: 1}})
+	job.Resources.GPUs = 1
+	output, withGPU := t.run(ctx, job)
 	if errors.Is(withGPU, batch.ErrRejected) {
 		return "", err
 	}

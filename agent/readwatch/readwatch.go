@@ -104,8 +104,10 @@ func (r *Report) Use(p string) Use {
 	return Unknown
 }
 
-// hashOf is FNV-1a, which the watcher can continue from the hash of a directory.
-func hashOf(p string) uint64 { return addToHash(14695981039346656037, p) }
+func hashOf(p string) uint64 { return addToHash(hashOfDir(path.Dir(p)), path.Base(p)) }
+
+// hashOfDir begins an FNV-1a, which the watcher continues with the name in an event.
+func hashOfDir(dir string) uint64 { return addToHash(14695981039346656037, dir+"/") }
 
 func addToHash[Text string | []byte](hash uint64, text Text) uint64 {
 	for i := range len(text) {

@@ -36,7 +36,7 @@ type watcher struct {
 	hashes   []uint64
 	uses     []byte           // for each hash
 	watches  []int            // for each directory
-	prefixes map[int32]uint64 // by watch: the hash of the directory's path, with a slash
+	prefixes map[int32]uint64 // by watch; see hashOfDir
 
 	buffer [64 << 10]byte
 }
@@ -53,7 +53,7 @@ func (w *watcher) start() {
 	err = w.readList(func(dir string) error {
 		watch, err := syscall.InotifyAddWatch(w.inotify, "../"+dir, events)
 		w.watches = append(w.watches, watch)
-		w.prefixes[int32(watch)] = hashOf(dir + "/")
+		w.prefixes[int32(watch)] = hashOfDir(dir)
 		return err
 	})
 	switch {

@@ -114,7 +114,7 @@ func examineSite(t *testing.T, program, config string) {
 		t.Errorf("%d problems and exit status %d", problems, exit)
 	}
 	for _, check := range []string{"name service", "proxy", "HTTPS", "clock", "site key", "SFTP", "policy",
-		"disk of state", "trial job", "work folder"} {
+		"disk of state", "trial job", "work folder", "reads of scripts"} {
 		if !found[check] {
 			t.Errorf("the doctor did not check: %s", check)
 		}

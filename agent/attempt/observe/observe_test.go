@@ -37,7 +37,9 @@ type job struct {
 	held  Held
 }
 
-func newJob(t *testing.T, dir string, files ...File) job {
+func newJob(t *testing.T, dir string, files ...File) job { return newJobWith(t, dir, ".", files...) }
+
+func newJobWith(t *testing.T, dir, probeDir string, files ...File) job {
 	root, err := os.OpenRoot(dir)
 	must(t, err)
 	t.Cleanup(func() { root.Close() })
@@ -53,7 +55,8 @@ func newJob(t *testing.T, dir string, files ...File) job {
 		must(t, root.WriteFile(f.Path, data, 0o700))
 		must(t, root.Chtimes(f.Path, time.Time{}, time.Now().Add(-time.Duration(i+4)*time.Second)))
 	}
-	marks, held := Mark(t.Context(), root, ".", files)
+	must(t, root.MkdirAll(probeDir, 0o700))
+	marks, held := Mark(t.Context(), root, probeDir, files)
 	t.Cleanup(held.Release)
 	return job{t, root, marks, held}
 }
@@ -67,6 +70,10 @@ func (j job) run(lines string) Report {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		j.Fatalf("%s: %v: %s", lines, err, out)
 	}
+	return j.report()
+}
+
+func (j job) report() Report {
 	return j.marks.Report(j.Context(), j.root, Job{Held: j.held, Original: func(_ string, _ int64, use func(*os.File) error) error {
 		f, err := j.root.Open("original")
 		must(j.T, err)

@@ -15,6 +15,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/launch"
+	"consort/agent/attempt/observe"
 	"consort/agent/attempt/steps"
 	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
@@ -112,10 +113,22 @@ const (
 )
 
 // Run runs a job by the steps of Try, and returns its standard output. The tracker of the site must outlive ctx, because
-// a job that has not ended by then is cancelled.
-func Run(ctx context.Context, site *job.Services, lease siteapi.Lease) (output string, err error) {
+// a job that has not ended by then is cancelled. Unless observed is nil, it gets what the site can observe of a job's reads.
+func Run(ctx context.Context, site *job.Services, lease siteapi.Lease, observed func(observe.Report)) (output string, err error) {
 	r := newRun(site, lease)
 	defer r.close()
+	var report func() observe.Report
+	if observed != nil {
+		r.WatchReads()
+	}
+	if err := r.prepare(ctx); err != nil {
+		return "", err
+	}
+	if observed != nil {
+		if report, err = r.observeReads(ctx); err != nil {
+			return "", err
+		}
+	}
 	if err := r.submit(ctx); err != nil {
 		return "", err
 	}
@@ -130,6 +143,10 @@ func Run(ctx context.Context, site *job.Services, lease siteapi.Lease) (output s
 		return "", fmt.Errorf("the trial job did not end in time: %s", describeStatus(verdict.Status))
 	}
 
+	if observed != nil {
+		observed(report())
+	}
+
 	bundle, err := r.Definition(ctx)
 	if err != nil {
 		return "", err
@@ -141,14 +158,13 @@ func Run(ctx context.Context, site *job.Services, lease siteapi.Lease) (output s
 func Offer(ctx context.Context, site *job.Services, lease siteapi.Lease) error {
 	r := newRun(site, lease)
 	defer r.close()
+	if err := r.prepare(ctx); err != nil {
+		return err
+	}
 	return r.submit(ctx)
 }
 
 func (r *run) submit(ctx context.Context) error {
-	if err := r.prepare(ctx); err != nil {
-		return err
-	}
-
 	busy := ""
 	err := r.batch.Submit(ctx, func(reason string) { busy = reason })
 	switch {

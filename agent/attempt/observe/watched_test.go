@@ -1,0 +1,109 @@
+package observe
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"consort/agent/batch"
+	"consort/agent/readwatch"
+	"consort/shared/script"
+)
+
+// noTimes makes the probes say that the node has Lustre, whose access times clear no file.
+const noTimes = `echo bd00bd0 >"$dir/probed-type"`
+
+// watch runs lines next to a real watcher, and then afterProbes. $watcher is the watcher's process id.
+func watch(t *testing.T, lines, afterProbes string, files ...File) Report {
+	t.Helper()
+	j := newJobWith(t, t.TempDir(), "meta", files...)
+	defer j.held.Release()
+	j.marks.ListForWatcher(j.root)
+
+	watcherDir := t.TempDir()
+	program, err := os.Executable()
+	must(t, err)
+	must(t, os.Symlink(program, filepath.Join(watcherDir, batch.WatcherFile)))
+
+	cmd := exec.Command("sh", "-c", batch.ProbesScript+batch.WatcherScript+tick+
+		`dir=$PWD/meta nodes=1 watcher_dir=$0; start_read_watcher; watcher=${read_watcher%% *}
+		(set -e; `+lines+") || exit; use_probes; "+afterProbes+"; end_read_watcher", watcherDir)
+	cmd.Dir = j.root.Name()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", lines, err, out)
+	}
+	return j.report()
+}
+
+func TestWatcherAlone(t *testing.T) {
+	for line, want := range map[string]script.Access{
+		"ls -l d; test -s d/f; cat other":     no,
+		"echo new >d/g; cat d/g":              no,
+		": <d/f":                              yes,
+		": <>d/f":                             yes,
+		"ln -s d/f link; : <link":             yes,
+		"mv d e; : <e/f; mv e d":              yes,
+		"mv d/f g; mv g d/f":                  yes,
+		": <d/f; echo new >d/f":               yes,
+		": <d/f; echo new >g; mv g d/f":       yes,
+		"echo new >d/f":                       maybe,
+		"printf x 1<>d/f; : <d/f":             maybe,
+		"ln d/f g; : <g; rm g":                maybe,
+		"ln d/f g; rm d/f; echo new >d/f":     yes,
+		"mv d e; mkdir d; mv e/f g; cp g d/f": yes,
+	} {
+		got := watch(t, line, noTimes, File{Path: "d/f"}, File{Path: "other"})
+		if got.Reads[0] != want || got.Unobserved != "" || !got.OnlyNode {
+			t.Errorf("%s: got %+v, want %d for the first file, on the node", line, got, want)
+		}
+	}
+}
+
+func TestBothWitnesses(t *testing.T) {
+	needExactTimes(t)
+	for line, want := range map[string]script.Access{
+		"cat other": no, "cat f": yes, "echo new >f": no, "rm f; echo new >f; cat f": no,
+		"dd if=f of=g iflag=noatime": maybe, ": <f": maybe,
+	} {
+		if got := watch(t, line, ":", File{Path: "f"}, File{Path: "other"}); got.Reads[0] != want || got.OnlyNode {
+			t.Errorf("%s: got %+v, want %d for the first file, on all nodes", line, got, want)
+		}
+	}
+}
+
+func TestWatcherFails(t *testing.T) {
+	const overflow = `kill -STOP $watcher; i=$(cat /proc/sys/fs/inotify/max_queued_events)
+		while [ $i -gt 0 ]; do : <read; i=$((i - 1)); done; kill -CONT $watcher`
+
+	for line, reason := range map[string]string{
+		"kill -KILL $watcher":                "the watcher did not start, or was killed",
+		overflow:                             "lost events",
+		`: <"$dir/probe-unread"`:             "another program on the node",
+		`echo >"$dir/"` + readwatch.ListFile: "cannot read",
+	} {
+		got := watch(t, line, noTimes, File{Path: "read", IsNamed: true}, File{Path: "unread"})
+		wantReport(t, got, reason, yes, maybe)
+		if got.OnlyNode {
+			t.Errorf("%s: the report claims to know the reads of the node", line)
+		}
+	}
+}
+
+func TestWatcherIgnoresSignals(t *testing.T) {
+	var lines []string
+	for _, signal := range strings.Fields("HUP INT QUIT TERM USR1 USR2 XCPU ABRT PIPE ALRM TSTP 34 64") {
+		lines = append(lines, fmt.Sprintf("kill -%s $watcher", signal))
+	}
+	wantReport(t, watch(t, strings.Join(lines, "; "), noTimes, File{Path: "unread"}), "", no)
+}
+
+func TestNodeOfEachPartCounts(t *testing.T) {
+	report := Report{Reads: script.Reads{no}}
+	report.Add(Report{Reads: script.Reads{no}, OnlyNode: true})
+	if !report.OnlyNode {
+		t.Error("the report claims all nodes, although one part has seen only its own")
+	}
+}
