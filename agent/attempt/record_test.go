@@ -19,7 +19,7 @@ import (
 func TestReleasedKeysOfRecord(t *testing.T) {
 	const released = "adopted argv askedVersions cacheDir cutNetwork dataFolders end endedByAgent endings estimated facts " +
 		"failure fence final hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked manifest " +
-		"manifestSize maxOutput mayRun moveReason nest noArray noReport ownBatchJob packages part placement reads ready " +
+		"manifestSize maxOutput mayRun moveReason nest noArray noReport onlyNode ownBatchJob packages part placement reads ready " +
 		"recall removed restored rule seedLine slurm start stayRoom umask unobserved uploadNode"
 
 	var keys []string
