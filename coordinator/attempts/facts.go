@@ -105,6 +105,7 @@ func attemptFiles(f *siteapi.AttemptFiles) *command.AttemptFiles {
 		c.Reads = f.Reads
 	}
 	c.Unobserved = usertext.Clip(f.Unobserved, maxText)
+	c.OnlyNode = f.OnlyNode
 	if f.Home != nil { // which checkHome has checked
 		c.Home = &command.HomeArchive{Sha256: f.Home.SHA256, Size: f.Home.Size, Files: f.Home.Files}
 		for _, p := range first(f.Home.Paths, siteapi.MaxHomePaths) {
@@ -134,6 +135,12 @@ func secretSearch(s *siteapi.SecretSearch, logs []siteapi.Log) *command.SecretSe
 func fitToLevel(f *command.Facts, level uint32) {
 	if level < command.LevelFifthRelease && f != nil {
 		f.Secrets = nil
+	}
+	if files := f.GetFiles(); level < command.LevelFifthRelease && files.GetOnlyNode() {
+		// Without the mark, the reads would clear files for all nodes. Other reads would differ from the signed ones.
+		files.OnlyNode = false
+		files.Reads = nil
+		files.Unobserved = "the site sees only the reads of the job's node, which the server records from feature level 14"
 	}
 	if level < command.LevelFourthRelease && f != nil {
 		for i, note := range f.CodedNotes() {

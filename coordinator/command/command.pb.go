@@ -6681,6 +6681,7 @@ type AttemptFiles struct {
 	Removed       []byte                 `protobuf:"bytes,4,opt,name=removed,proto3" json:"removed,omitempty"` // see siteapi.AttemptFiles
 	Reads         []byte                 `protobuf:"bytes,5,opt,name=reads,proto3" json:"reads,omitempty"`
 	Unobserved    string                 `protobuf:"bytes,6,opt,name=unobserved,proto3" json:"unobserved,omitempty"`
+	OnlyNode      bool                   `protobuf:"varint,7,opt,name=only_node,json=onlyNode,proto3" json:"only_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6755,6 +6756,13 @@ func (x *AttemptFiles) GetUnobserved() string {
 		return x.Unobserved
 	}
 	return ""
+}
+
+func (x *AttemptFiles) GetOnlyNode() bool {
+	if x != nil {
+		return x.OnlyNode
+	}
+	return false
 }
 
 // HomeArchive is a tar file with what a script has saved in its temporary home directory.
@@ -13422,7 +13430,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\fSecretSearch\x12\x1a\n" +
 	"\bsearched\x18\x01 \x03(\tR\bsearched\x12\x16\n" +
 	"\x06marked\x18\x02 \x01(\x03R\x06marked\x12,\n" +
-	"\x04logs\x18\x03 \x03(\v2\x18.consort.command.v1.FileR\x04logs\"\xc7\x01\n" +
+	"\x04logs\x18\x03 \x03(\v2\x18.consort.command.v1.FileR\x04logs\"\xea\x01\n" +
 	"\fAttemptFiles\x12\x17\n" +
 	"\akept_in\x18\x01 \x01(\tR\x06keptIn\x12\x19\n" +
 	"\ball_sent\x18\x02 \x01(\bR\aallSent\x123\n" +
@@ -13431,7 +13439,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05reads\x18\x05 \x01(\fR\x05reads\x12\x1e\n" +
 	"\n" +
 	"unobserved\x18\x06 \x01(\tR\n" +
-	"unobserved\"e\n" +
+	"unobserved\x12!\n" +
+	"\tonly_node\x18\a \x01(\bB\x04\x80\xb5\x18\x0eR\bonlyNode\"e\n" +
 	"\vHomeArchive\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\tR\x06sha256\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x14\n" +

@@ -14,6 +14,7 @@ type observation struct {
 	named      script.Access // of the files that a row names on its command line
 	problem    string
 	isReported bool
+	onlyNode   bool
 }
 
 // observe adds up the last attempt of a job, and the parts that this attempt continues. Other attempts have left
@@ -48,6 +49,7 @@ func observe(v *state.View, j *state.Job, folder *folder) (*observation, error) 
 		}
 		files := a.GetFacts().GetFiles()
 		seen.isReported = seen.isReported || files.GetReads() != nil
+		seen.onlyNode = seen.onlyNode || files.GetOnlyNode()
 		seen.add(folder, files.GetReads(), files.GetUnobserved())
 		epoch = a.Continues
 	}

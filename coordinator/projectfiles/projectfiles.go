@@ -47,6 +47,7 @@ type Project struct {
 	Git        *userapi.Git
 	Files      []File // that the job has read, or may have read
 	Unobserved string // why the site could not tell which files these are
+	OnlyNode   bool   // of the other files, it is only known that they were not read on the job's node
 	// IsRecorded is false if both the client and the site are too old to say anything about the project.
 	IsRecorded bool
 	// HasHidden means that Files lacks outputs of jobs that the reader may not read.
@@ -142,6 +143,7 @@ func (s *Service) Visit(v *state.View, j *state.Job, wants Filter, visit func(*F
 
 	project.Git = sources.Git
 	project.Unobserved = seen.problem
+	project.OnlyNode = seen.onlyNode
 	project.IsRecorded = seen.isReported || spec.Sources != ""
 
 	var f File

@@ -25,6 +25,7 @@ type Project struct {
 	Git      *userapi.Git
 	Inputs   []ProjectInput
 	Warnings []string
+	OnlyNode bool // see projectfiles.Project
 
 	job        string
 	isRecorded bool // see projectfiles.Project
@@ -97,7 +98,7 @@ func (s *Service) readProject(
 		return nil, err
 	}
 
-	project := &Project{Git: found.Git, job: j.Id, isRecorded: found.IsRecorded}
+	project := &Project{Git: found.Git, OnlyNode: found.OnlyNode, job: j.Id, isRecorded: found.IsRecorded}
 	project.Warnings = append(jobs.RetractionWarnings(retractions.Among(found.Files)), gapsOf(v, found, j)...)
 	for i := range found.Files {
 		project.Inputs = append(project.Inputs, ProjectInput{File: &found.Files[i]})
@@ -209,6 +210,7 @@ func (project *Project) documented() *Project {
 
 func addProject(facts *prov.Job, project *Project) {
 	facts.Project.Warnings = project.Warnings
+	facts.Project.OnlyNode = project.OnlyNode
 	if project.Git != nil {
 		facts.Project.Commit = project.Git.Commit
 		facts.Project.Modified = project.Git.Modified

@@ -77,6 +77,7 @@ func (w *Study) addProject(r *record, reserve reserveFunc) error {
 		p.groups = groups
 		p.Git = found.Git
 		p.Unobserved = study.WithoutKeys(found.Unobserved)
+		p.OnlyNode = found.OnlyNode
 		p.Partial = !w.Jobs.ReadsSources(w.caller, r.job.Job)
 		r.member.hasProject = true
 		w.memoryOfFiles += 8 * len(groups)

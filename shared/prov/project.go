@@ -11,6 +11,7 @@ type Project struct {
 	Commit   string        `json:"commit,omitempty"`   // of git
 	Modified bool          `json:"modified,omitempty"` // files differed from the commit
 	Files    []ProjectFile `json:"files,omitempty"`
+	OnlyNode bool          `json:"onlyNode,omitempty"` // the other uploaded files are NotReadOnNode
 	// Warnings say that reads were not observed, that steps are missing, or that files are retracted.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -28,7 +29,11 @@ const (
 	AccessReplaced = "replaced" // unknown, and an earlier run's output that the job has written again
 )
 
+// NotReadOnNode is all that is known of an unread file if the site sees no reads of other nodes.
+const NotReadOnNode = "not read on the job's node"
+
 var (
+	nameOthers   = fedTerm("otherFiles")
 	nameAccess   = fedTerm("access")
 	nameCommit   = fedTerm("gitCommit")
 	nameModified = fedTerm("gitModified")
@@ -54,6 +59,9 @@ func (l *attrList) addProject(p *Project) {
 	if p.Commit != "" {
 		l.addText(nameCommit, p.Commit)
 		l.add(nameModified, Boolean(p.Modified))
+	}
+	if p.OnlyNode {
+		l.addText(nameOthers, NotReadOnNode)
 	}
 	for _, warning := range p.Warnings {
 		l.addText(nameWarning, warning)
@@ -94,6 +102,9 @@ func projectLines(job *Statement) (lines []string) {
 			commit += " with uncommitted changes"
 		}
 		lines = append(lines, "from  git commit "+commit)
+	}
+	if others := attrText(job, nameOthers); others != "" {
+		lines = append(lines, "note  the other uploaded files were "+others)
 	}
 	for _, a := range job.Attrs {
 		if a.Name == nameWarning {

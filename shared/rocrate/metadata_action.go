@@ -195,6 +195,9 @@ func (p *plan) addExecutionDetails(g *entityWriter) []string {
 	if project.Commit != "" {
 		ids = append(ids, g.addCommit(project.Commit, project.Modified)...)
 	}
+	if project.OnlyNode {
+		add("#other-files", "other uploaded files", prov.NotReadOnNode)
+	}
 	for i, warning := range project.Warnings {
 		add("#input-warning-"+strconv.Itoa(i+1), "warning about inputs", warning)
 	}

@@ -157,7 +157,7 @@ func (m *studyGraph) addJob(j JobItems) string {
 		e["@type"] = "ActivateAction"
 	}
 	e["name"] = prose(strings.TrimSpace(study.Title(&m.Steps[j.Step]) + " " + j.Row))
-	e["description"], e["actionStatus"] = prose("Job "+j.ID+" of "+study.CodeName(j.Code)+"."), statusCompleted
+	e["description"], e["actionStatus"] = describeJob(j), statusCompleted
 	e["startTime"], e["endTime"] = timeText(firstTime(j.Started, j.Created)), timeText(j.Ended)
 	owner := m.g.addPerson(m.names.iri(prov.UserID(user)), user, "")
 	if j.Site != "" {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"consort/shared/prov"
+	"consort/shared/study"
 	"consort/shared/userapi"
 )
 
@@ -42,6 +43,15 @@ func (m *studyGraph) addProject(j JobItems) (inputs, properties []string) {
 		properties = append(properties, m.g.addValue("#"+j.ID+"-unobserved", "why reads were not observed", why, ""))
 	}
 	return inputs, properties
+}
+
+// describeJob states OnlyNode as prose, because a new fact would need a format that released clients cannot open.
+func describeJob(j JobItems) prose {
+	text := "Job " + j.ID + " of " + study.CodeName(j.Code) + "."
+	if j.Project != nil && j.Project.OnlyNode {
+		text += " The other uploaded files were " + prov.NotReadOnNode + "."
+	}
+	return prose(text)
 }
 
 // addCommit returns the ids of two values, which jobs share.

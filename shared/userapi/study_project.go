@@ -14,6 +14,7 @@ type RecordProject struct {
 	Git        *Git         `json:"git,omitempty"`
 	Groups     []*FileGroup `json:"groups,omitempty"`     // the files that the job has read, or may have read
 	Unobserved string       `json:"unobserved,omitempty"` // why the site could not tell which files these are
+	OnlyNode   bool         `json:"onlyNode,omitempty"`   // the other files were not read on the job's node
 	Partial    bool         `json:"partial,omitempty"`    // files may be left out, because they are not for the caller
 }
 

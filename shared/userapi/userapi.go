@@ -321,6 +321,8 @@ type Attempt struct {
 	// these files by name. Readers of a shared job do not see this field.
 	Reads      []byte `json:"reads,omitempty"`
 	Unobserved string `json:"unobserved,omitempty"` // why the site could not observe reads
+	// OnlyNode means that the site has seen only the reads of the job's node, and none of workers on other nodes.
+	OnlyNode bool `json:"onlyNode,omitempty"`
 
 	// Move is set if the job left this site before its code started, because another site could start it.
 	Move *Move `json:"move,omitempty"`

@@ -19,6 +19,7 @@ func (h *Handlers) addOwnFiles(c *fiber.Ctx, view *userapi.Job, j *jobs.Job, att
 		view.Attempts[i].KeptIn = h.Jobs.KeptIn(p, j, a)
 		view.Attempts[i].Removed = h.Jobs.Removed(p, j, a)
 		view.Attempts[i].Unobserved = a.GetFacts().GetFiles().GetUnobserved()
+		view.Attempts[i].OnlyNode = a.GetFacts().GetFiles().GetOnlyNode()
 		if h.Jobs.ReadsSources(p, j.Job) {
 			view.Attempts[i].Reads = a.GetFacts().GetFiles().GetReads()
 		}

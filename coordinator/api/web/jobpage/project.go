@@ -14,6 +14,7 @@ type projectFacts struct {
 	Warnings []string
 	Files    []projectFile
 	More     int
+	OnlyNode bool
 
 	sweeps []provenance.Gathered
 }
@@ -35,6 +36,7 @@ func (v *jobView) projectFacts(ctx context.Context, d *jobData) (*projectFacts, 
 	}
 
 	facts := &projectFacts{sweeps: project.Gathered(), Warnings: project.Warnings, Git: project.Git.Text()}
+	facts.OnlyNode = project.OnlyNode
 	for _, in := range project.Inputs {
 		if len(facts.Files) == mostFiles {
 			facts.More += 1 + in.More
