@@ -203,8 +203,8 @@ func (r *reproduction) say(format string, args ...any) {
 var adviceForAuthor = lazyregexp.New(` \(add with --[^)]*\)`)
 
 // routineOmission matches the omissions that no job needs, and those that the plan states as the software.
-var routineOmission = lazyregexp.New(`^(\d+ files? of the project that no job has read|saved standard output|` +
-	`the dependencies of |packages, which readers download )`)
+var routineOmission = lazyregexp.New(`^(\d+ files? of the project (not read on |that no job has read)|` +
+	`saved standard output|the dependencies of |packages, which readers download )`)
 
 func (r *reproduction) sayCheck(name string, report *rocrate.Report) {
 	const most = 100

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"consort/shared/packages/solve"
+	"consort/shared/prov"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 	"consort/shared/study"
@@ -21,6 +22,7 @@ const (
 
 	// These files are private, so the crate only counts them.
 	unread        = "of the project that no job has read (add with --with)"
+	unreadOnNode  = "of the project " + prov.NotReadOnNode + " (add with --with)" // only as a wording for unread
 	withheld      = "that the author has excluded (--without)"
 	hidden        = "with a hidden name that the author never downloaded (add with --with)"
 	withSecret    = "with the value of a secret (add with --allow-secrets)"

@@ -8,6 +8,7 @@ import (
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/reproduce"
+	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/rocrate"
 	"consort/shared/userapi"
@@ -90,6 +91,24 @@ func TestPatternsChoose(t *testing.T) {
 		e.entries = []*entry{en}
 		if err := e.choose(t.Context()); err != nil || en.whyNot != c.want {
 			t.Errorf("%q with the files %v: the reason is %q (%v), want %q", c.options, c.files, en.whyNot, err, c.want)
+		}
+	}
+}
+
+func TestUnreadFilesHaveOneLine(t *testing.T) {
+	for onlyNode, want := range map[bool]string{false: "that no job has read", true: "not read on the job's node"} {
+		e := newExport(t, "", nil)
+		e.study = new(rocrate.Study)
+		e.Notef = t.Logf
+		notes := result("notes.md", "notes.md", "ask about the prior")
+		notes.Kind = rocrate.OfFolder
+		notes.project = &sentProject{script: new(definition.Script), onlyNode: onlyNode}
+		e.entries = []*entry{notes}
+
+		e.decide(notes)
+		e.reportUnread()
+		if got := e.study.LeftOut; len(got) != 1 || !strings.Contains(got[0], want) {
+			t.Errorf("with onlyNode %t, the crate has the lines %q, want one with %q", onlyNode, got, want)
 		}
 	}
 }

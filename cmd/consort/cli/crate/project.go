@@ -47,6 +47,7 @@ type sentProject struct {
 	directories set  // that the jobs need
 	written     set  // by the jobs, from their working directory
 	isObserved  bool // all records say which files were read
+	onlyNode    bool // see userapi.RecordProject
 }
 
 // newProject gets the first step that has run a script.
@@ -91,6 +92,9 @@ func (p *sentProject) addJob(j *userapi.JobRecord) {
 	if !reproduce.KnowsReads(j) && !p.addSignedReads(j) {
 		p.isObserved = false
 	}
+	if j.Project != nil && j.Project.OnlyNode {
+		p.onlyNode = true
+	}
 	for _, f := range study.Manifest(j) {
 		p.directories.addParents(f.Path)
 		p.written[script.ResultPath(p.script.Directory, f.Path)] = true
@@ -114,6 +118,7 @@ func (p *sentProject) addSignedReads(j *userapi.JobRecord) bool {
 	}
 
 	reads, isReported := p.index.Reads(signed.Facts.Files.Reads)
+	p.onlyNode = p.onlyNode || signed.Facts.Files.OnlyNode
 	for i, stored := range p.index {
 		if f := p.files[stored]; f != nil {
 			f.use = max(f.use, reads[i])

@@ -146,7 +146,13 @@ func (e *Export) reportUnread() {
 		sayNames(e.Notef, "No job has read these files, but the crate contains identical files as other inputs or results",
 			e.namesWhere(func(f *entry) bool { return isUnread(f) && isCopied(f) }))
 	}
-	e.Report.Unread = e.reportPrivate(e.Notef, unread, e.namesWhere(func(f *entry) bool { return isUnread(f) && !isCopied(f) }))
+
+	isReported := func(f *entry) bool { return isUnread(f) && !isCopied(f) }
+	reason := unread
+	if slices.ContainsFunc(e.entries, func(f *entry) bool { return isReported(f) && f.project.onlyNode }) {
+		reason = unreadOnNode
+	}
+	e.Report.Unread = e.reportPrivate(e.Notef, reason, e.namesWhere(isReported))
 
 	isLeftOut := e.onlyFor(privateReasons...)
 	e.Report.Named = e.namesWhere(func(f *entry) bool { return isLeftOut(f) && f.project.script.Seal == nil })

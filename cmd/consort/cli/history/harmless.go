@@ -68,6 +68,10 @@ func (r *Record) Accept(ctx context.Context, disk *Disk, s *Step, isMeant func(p
 		}
 	}
 
+	if r.acceptUnread(ctx, disk, in, isMeant) {
+		hasChanged = true
+	}
+
 	for _, path := range r.Current(s) {
 		out := s.Outputs[path]
 		if isMeant(path) && disk.Compare(ctx, path, out.Content) == Edited {

@@ -22,6 +22,9 @@ type Inputs struct {
 	Series     []Series        `json:"series,omitempty"`
 	Index      script.Index    `json:"-"`                    // with local paths; only until the delivery
 	Unobserved string          `json:"unobserved,omitempty"` // why the reads are unknown
+	// OnlyNode means that a site has seen only the reads of a job's node. Unread then has the files that Files has lost.
+	OnlyNode bool     `json:"onlyNode,omitempty"`
+	Unread   []Unread `json:"unread,omitempty"`
 	// IsWhole means that Files and Present cover all that the step may have read, even if its reads are unknown.
 	IsWhole bool `json:"isWhole,omitempty"`
 	// HasVersions means that some rows of a sweep have run an earlier version of the script.
@@ -126,6 +129,7 @@ func (in *Inputs) Observe(job *userapi.Job) {
 	for _, a := range slices.Backward(job.Attempts) {
 		if a.Epoch == wanted {
 			in.addReport(a.Reads, a.Unobserved)
+			in.OnlyNode = in.OnlyNode || a.OnlyNode
 			wanted = a.Continues
 		}
 	}
@@ -148,6 +152,7 @@ func (in *Inputs) addReport(encoded []byte, problem string) {
 func (in *Inputs) Inherit(earlier *Inputs) {
 	in.Unobserved = cmp.Or(in.Unobserved, earlier.Unobserved)
 	in.IsWhole = in.IsWhole && earlier.IsWhole
+	in.inheritUnread(earlier)
 	for path, old := range earlier.Files {
 		f, isReceived := in.Files[path]
 		switch {
@@ -170,8 +175,7 @@ func (in *Inputs) Inherit(earlier *Inputs) {
 	}
 }
 
-// Narrow applies the reports, and drops the files that no job has read.
-func (in *Inputs) Narrow() {
+func (in *Inputs) applyReports() {
 	for i, access := range in.reads {
 		if f, isFile := in.Files[in.Index[i]]; isFile {
 			f.Access = max(f.Access, access)
@@ -180,6 +184,11 @@ func (in *Inputs) Narrow() {
 	}
 	in.Index = nil
 	in.reads = nil
+}
+
+// Narrow applies the reports, and drops the files that no job has read.
+func (in *Inputs) Narrow() {
+	in.applyReports()
 	maps.DeleteFunc(in.Files, func(path string, f Input) bool {
 		isEmpty := f.Size == 0 && (IsLog(path) || !in.IsBlind()) // a site never clears an empty file, but sees its reads
 		return f.Access == script.NotRead || f.Access == script.MaybeRead && isEmpty

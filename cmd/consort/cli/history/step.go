@@ -124,6 +124,7 @@ func (s *Step) Add(path string, out Output) {
 // Finish marks a run as delivered. Call it when Inputs has observed all jobs.
 func (s *Step) Finish() {
 	s.IsDelivered = true
+	s.noteUnread()
 	s.Inputs.Narrow()
 	s.Inputs.Series = s.findSeries()
 	s.noteUpdates()

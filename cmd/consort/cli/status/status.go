@@ -8,6 +8,7 @@
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
 //   - blind.go: the files that a job may have read, and that no other rule compares
+//   - onlynode.go: edits of files that only the job's node is known not to have read
 //   - failures.go: commands that may fail again
 //   - commands.go: the lines to paste, which have no text from a server except valid ids
 package status
@@ -147,6 +148,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	r.Hints = append(r.Hints, p.mentionHints(shell)...)
 	r.Hints = append(r.Hints, p.deletionHints(shell)...)
 	r.Hints = append(r.Hints, p.failureHints()...)
+	r.Hints = append(r.Hints, p.onlyNodeHints(ctx, shell)...)
 	return r
 }
 

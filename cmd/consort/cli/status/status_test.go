@@ -27,6 +27,7 @@ type world struct {
 	clock   int64
 
 	isBlind    bool                   // the site cannot observe reads
+	onlyNode   bool                   // the site sees only the reads of the job's node
 	isWithheld func(path string) bool // which unread files a blind job does not receive; may be nil
 }
 
@@ -88,6 +89,14 @@ func (w *world) run(name string, actions []string) {
 	if w.isBlind {
 		in.Unobserved = "noatime"
 		w.receive(s)
+	}
+	if w.onlyNode {
+		in.OnlyNode = true
+		w.receive(s)
+		for path, f := range in.Files {
+			f.Access = script.NotRead
+			in.Files[path] = f
+		}
 	}
 	if s.IsMake() {
 		w.receive(s)
