@@ -32,11 +32,7 @@ type MailServer struct {
 // NewMailServer starts a MailServer. Port 0 takes any free port. For the other arguments see mailserver.py.
 func NewMailServer(t testing.TB, port int, encryption ...string) *MailServer {
 	t.Helper()
-	const python = "/usr/bin/python3" // Debian's, which has the packages python3-*
-	Need(t, python)
-	if exec.Command(python, "-c", "import aiosmtpd").Run() != nil {
-		Skip(t, "needs the package python3-aiosmtpd")
-	}
+	python := needDebianPython(t, "aiosmtpd")
 
 	if port == 0 {
 		port = ReservePort(t, Loopback).Port

@@ -3,6 +3,7 @@ package testenv
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 )
@@ -29,4 +30,15 @@ func PythonProgram(t testing.TB, name string) string {
 		Skip(t, "needs the pinned packages from PyPI: run scripts/python/install")
 	}
 	return Need(t, filepath.Join(pythonPrefix, "bin", name))[0]
+}
+
+// needDebianPython returns Debian's Python, which has the packages python3-*. It skips the test if a module is missing.
+func needDebianPython(t testing.TB, module string) string {
+	t.Helper()
+	const python = "/usr/bin/python3"
+	Need(t, python)
+	if exec.Command(python, "-c", "import "+module).Run() != nil {
+		Skip(t, "needs the package python3-"+module)
+	}
+	return python
 }
