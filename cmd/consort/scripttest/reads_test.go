@@ -50,8 +50,8 @@ func TestReadsOnDisks(t *testing.T) {
 		site  siteQuality
 	}{
 		"ext4":    {"/sbin/mkfs.ext4 -q -N 9000 -J size=4 ~/disk; mount ~/disk", localDisk},
-		"noatime": {"mount -t tmpfs -o noatime,size=20G tmpfs", siteQuality{unobserved: "does not record access times"}},
-		"reflink": {"/sbin/mkfs.xfs -q ~/disk; mount ~/disk", siteQuality{unobserved: "reflinks"}},
+		"noatime": {"mount -t tmpfs -o noatime,size=20G tmpfs", onlyWatcher},
+		"reflink": {"/sbin/mkfs.xfs -q ~/disk; mount ~/disk", onlyWatcher},
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newSiteOwner(t)
@@ -63,21 +63,33 @@ func TestReadsOnDisks(t *testing.T) {
 	}
 }
 
-// The image borrows its programs from this machine.
+const apptainerDir = "/opt/consort-tests/apptainer/bin"
+
 func TestReadsInContainer(t *testing.T) {
-	const apptainer = "/opt/consort-tests/apptainer/bin"
 	needTracing(t)
-	testenv.Need(t, apptainer+"/apptainer")
+	testenv.Need(t, apptainerDir+"/apptainer")
 	t.Parallel()
 
-	u := newSiteOwner(t).withoutRoot()
-	u.enrolOwnSite("--batch local")
+	t.Run("noatime", func(t *testing.T) {
+		u := newSiteOwner(t).withoutRoot()
+		u.mountJobs("noatime")
+		u.compareInContainer(onlyWatcher)
+	})
+	t.Run("disk", func(t *testing.T) {
+		testenv.Soak(t)
+		newSiteOwner(t).withoutRoot().compareInContainer(localDisk)
+	})
+}
+
+// The image borrows its programs from this machine.
+func (u *user) compareInContainer(site siteQuality) {
+	u.enrolOwnSite("--batch local --work ~/jobs/work")
 	u.ok(`cd; mkdir -p root/{usr,etc,tmp,var/tmp}; ln -s usr/{bin,lib,lib64} root; touch root/etc/{passwd,group}
-		PATH=` + apptainer + `:$PATH apptainer build image.sif root
-		printf '[software.apptainer]\npath = ["` + apptainer + `"]
+		PATH=` + apptainerDir + `:$PATH apptainer build image.sif root
+		printf '[software.apptainer]\npath = ["` + apptainerDir + `"]
 		environment = { APPTAINER_UNSQUASH = "1", APPTAINER_BIND = "/usr:/usr:ro" }\n' >>site/policy.toml`)
 	u.startOwnSite(runOwnAgent)
-	u.compareWithStrace("--image ~/image.sif", localDisk)
+	u.compareWithStrace("--image ~/image.sif", site)
 }
 
 func TestReadsInSlurm(t *testing.T) {
@@ -87,20 +99,17 @@ func TestReadsInSlurm(t *testing.T) {
 	c := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
 
 	t.Run("packed", func(t *testing.T) {
+		newSiteOwner(t, "SLURM_CONF="+c.ConfFile).comparePacked(localDisk)
+	})
+	t.Run("packed on noatime", func(t *testing.T) {
 		u := newSiteOwner(t, "SLURM_CONF="+c.ConfFile)
-		u.enrolOwnSite("--batch slurm --work ~/jobs")
-		u.startOwnSite(runOwnAgent)
-		for i := range *readsProjects {
-			p := u.generateProject(*readsSeed + i)
-			language := stepLanguages[p.random.IntN(len(stepLanguages))]
-			step := p.addStep(language)
-			p.do("consort run --memory 200MiB --duration 5m --name $(basename ${PWD,,}) --each n=1,2,3,4 " +
-				language.command + " {n}")
-			for job := range strings.FieldsSeq(u.ok("consort job ls | awk 'NR > 1 && NR <= 5 {print $1}'")) {
-				p.compare(job, step, localDisk)
-			}
-		}
-		u.ok("squeue -t all -ho %j", "consort-pack")
+		u.mountJobs("noatime")
+		u.comparePacked(onlyWatcher)
+	})
+	t.Run("packed with cached times", func(t *testing.T) {
+		u := newSiteOwner(t, "SLURM_CONF="+c.ConfFile)
+		u.mountCachingJobs()
+		u.comparePacked(onlyWatcher)
 	})
 
 	t.Run("personal", func(t *testing.T) {
@@ -132,6 +141,22 @@ func TestReadsInSlurm(t *testing.T) {
 	})
 }
 
+func (u *user) comparePacked(site siteQuality) {
+	u.enrolOwnSite("--batch slurm --work ~/jobs/work")
+	u.startOwnSite(runOwnAgent)
+	for i := range *readsProjects {
+		p := u.generateProject(*readsSeed + i)
+		language := stepLanguages[p.random.IntN(len(stepLanguages))]
+		step := p.addStep(language)
+		p.do("consort run --memory 200MiB --duration 5m --name $(basename ${PWD,,}) --each n=1,2,3,4 " +
+			language.command + " {n}")
+		for job := range strings.FieldsSeq(u.ok("consort job ls | awk 'NR > 1 && NR <= 5 {print $1}'")) {
+			p.compare(job, step, site)
+		}
+	}
+	u.ok("squeue -t all -ho %j,%Z,%o | grep -F ~/", "consort-pack")
+}
+
 func TestReadsOnNFS(t *testing.T) {
 	if *readsProjects == 1 {
 		t.Skip("only with -reads-projects")
@@ -146,7 +171,7 @@ func TestReadsOnNFS(t *testing.T) {
 				u := newSiteOwner(t, "SLURM_CONF="+c.ConfFile).withoutRoot()
 				u.enrolOwnSite("--batch " + system + " --work " + fs.Folder(system, "nobody"))
 				u.startOwnSite(runOwnAgent)
-				u.compareWithStrace("", siteQuality{seesReads: true})
+				u.compareWithStrace("", siteQuality{seesReads: true, doubtsRewritten: true})
 			})
 		}
 	})

@@ -23,7 +23,7 @@ var (
 type stepLanguage struct {
 	source, command string
 	begin, end      string
-	exact           []string // statements whose effect a local disk shows exactly
+	exact           []string // statements that clearly read the file, or clearly do not
 	vague           []string // statements that leave a doubt
 }
 
@@ -82,8 +82,8 @@ func (p generatedProject) do(lines string) string {
 
 // tracedStep is what a step does without Consort.
 type tracedStep struct {
-	given, written  []string
-	isRead, isVague map[string]bool
+	given, written            []string
+	isOpened, isRead, isVague map[string]bool
 }
 
 // tracedRead matches the file that a system call reads, in the output of strace -y.
@@ -91,9 +91,12 @@ var tracedRead = regexp.MustCompile(
 	`(?:(?:read|pread64|readv|copy_file_range|splice)\(|mmap\(.*, |sendfile\(\S+ |FICLONE, )\d+<[^>]*/traced/([^>]+)>|` +
 		`execve\("\./([^"]+)"`)
 
+// tracedOpen matches the file that a system call has opened.
+var tracedOpen = regexp.MustCompile(`= \d+<[^>]*/traced/([^>]+)>`)
+
 // addStep writes a step, and runs it under strace in a copy of the project.
 func (p generatedProject) addStep(l stepLanguage) tracedStep {
-	step := tracedStep{isRead: map[string]bool{}, isVague: map[string]bool{}}
+	step := tracedStep{isOpened: map[string]bool{}, isRead: map[string]bool{}, isVague: map[string]bool{}}
 	data := strings.Fields(p.do("echo data/*"))
 	p.random.Shuffle(len(data), func(i, j int) { data[i], data[j] = data[j], data[i] })
 
@@ -113,7 +116,10 @@ func (p generatedProject) addStep(l stepLanguage) tracedStep {
 
 	step.given = strings.Fields(p.do("find * -type f"))
 	trace := p.do("rm -rf ~/traced; cp -r . ~/traced; cd ~/traced; touch -d 2000-01-01 data/*; strace -fy -s0 -o ~/trace " +
-		"-e read,pread64,readv,copy_file_range,splice,mmap,sendfile,ioctl,execve " + l.command + `; grep 'traced/\|execve' ~/trace`)
+		"-e %file,read,pread64,readv,copy_file_range,splice,mmap,sendfile,ioctl " + l.command + `; grep 'traced/\|execve' ~/trace`)
+	for _, match := range tracedOpen.FindAllStringSubmatch(trace, -1) {
+		step.isOpened[match[1]] = true
+	}
 	for _, match := range tracedRead.FindAllStringSubmatch(trace, -1) {
 		step.isRead[match[1]+match[2]] = true
 	}
@@ -144,12 +150,17 @@ func (u *user) recordedAccess(job string) (access map[string]string, text string
 
 // siteQuality is what a site's records must achieve, beyond never missing a read.
 type siteQuality struct {
-	unobserved    string // the reason in the provenance
-	seesReads     bool
-	seesOverwrite bool
+	unobserved      string // the reason in the provenance
+	seesReads       bool
+	doubtsRewritten bool // a file that was read and then written may be unknown
+	seesOverwrite   bool
+	seesOnlyOpens   bool // so a file that was opened and closed counts as read
 }
 
-var localDisk = siteQuality{seesReads: true, seesOverwrite: true}
+var (
+	localDisk   = siteQuality{seesReads: true, seesOverwrite: true}
+	onlyWatcher = siteQuality{seesReads: true, seesOnlyOpens: true}
+)
 
 // compare checks the provenance of a step's job.
 func (p generatedProject) compare(job string, step tracedStep, site siteQuality) {
@@ -160,31 +171,58 @@ func (p generatedProject) compare(job string, step tracedStep, site siteQuality)
 
 	for _, file := range step.given {
 		got := access[file]
-		isRewritten := slices.Contains(step.written, file)
-		isClear := !step.isVague[file] && (site.seesOverwrite || !isRewritten)
-		switch {
-		case step.isRead[file] || step.isVague[file]:
-			isTooVague := site.seesReads && isClear && got != prov.AccessRead
-			if got == "" || isTooVague {
-				p.Errorf("%s was used, but has the access %q", file, got)
-			}
-		case got == prov.AccessRead, got != "" && isClear && site.unobserved == "":
-			p.Errorf("%s was not read, but has the access %q", file, got)
+		if got == prov.AccessReplaced {
+			got = prov.AccessUnknown
 		}
+		if want := site.allowedAccess(step, file); !slices.Contains(want, got) {
+			p.Errorf("%s has the access %q, want one of %q", file, access[file], want)
+		}
+	}
+}
+
+// allowedAccess returns what the provenance may say about a given file.
+func (site siteQuality) allowedAccess(step tracedStep, file string) []string {
+	const unread = ""
+	isRewritten := slices.Contains(step.written, file)
+	seesRead := site.seesReads && (!isRewritten || !site.doubtsRewritten)
+	switch {
+	case step.isVague[file], step.isRead[file] && !seesRead:
+		return []string{prov.AccessRead, prov.AccessUnknown}
+	case step.isRead[file]:
+		return []string{prov.AccessRead}
+	case site.unobserved != "":
+		return []string{unread, prov.AccessUnknown}
+	case !step.isOpened[file], isRewritten && site.seesOverwrite:
+		return []string{unread}
+	case !isRewritten && site.seesOnlyOpens:
+		return []string{prov.AccessRead}
+	default:
+		return []string{unread, prov.AccessUnknown}
 	}
 }
 
 const submitStep = "consort run -q --detach --memory 200MiB "
 
-// compareWithStrace runs generated projects, with further flags of "consort run".
-func (u *user) compareWithStrace(flags string, site siteQuality) {
+// eachStep generates projects, and in each of them one step in each language. The function must run that step.
+func (u *user) eachStep(run func(p generatedProject, command string, step tracedStep)) {
 	for i := range *readsProjects {
 		p := u.generateProject(*readsSeed + i)
 		for _, choice := range p.random.Perm(len(stepLanguages)) {
-			step := p.addStep(stepLanguages[choice])
-			job := p.do(submitStep + flags + " " + stepLanguages[choice].command + " 2>~/log || ! cat ~/log")
-			p.do("consort run -q --attach " + job)
-			p.compare(job, step, site)
+			run(p, stepLanguages[choice].command, p.addStep(stepLanguages[choice]))
 		}
 	}
+}
+
+func (p generatedProject) submit(words string) (job string) {
+	p.Helper()
+	return p.do(submitStep + words + " 2>~/log || ! cat ~/log")
+}
+
+// compareWithStrace runs generated projects, with further flags of "consort run".
+func (u *user) compareWithStrace(flags string, site siteQuality) {
+	u.eachStep(func(p generatedProject, command string, step tracedStep) {
+		job := p.submit(flags + " " + command)
+		p.do("consort run -q --attach " + job)
+		p.compare(job, step, site)
+	})
 }
