@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC3013 # a part of wrapper.sh and jobscript.bash; Linux has test -ef
+# shellcheck shell=sh disable=SC2015,SC2154,SC3013 # a part of wrapper.sh and jobscript.bash; Linux has test -ef
 
 # The watcher is package readwatch. It prints its process id and the descriptors of two pipes, as soon as it sees events.
 read_watcher=
@@ -10,7 +10,7 @@ start_read_watcher() {
 	read_watcher=$(
 		exec </dev/null 2>/dev/null 5<&- 6>&- 7>&-
 		cd "$watcher_dir" || exit
-		env -i GOMAXPROCS=1 ./consort-watcher watch-reads "$dir" "$$" &
+		{ env -i GOMAXPROCS=1 ./consort-watcher watch-reads "$dir" "$$" & } | timeout 60 cat
 	)
 }
 
@@ -19,5 +19,6 @@ end_read_watcher() {
 	# shellcheck disable=SC2086 # three numbers
 	set -- $read_watcher
 	[ "$#" = 3 ] && [ "/proc/$1/cwd" -ef "$dir" ] || return 0 # after its death, another process can have the id
-	{ echo >&3 && read -r _ <&4; } 3>>"/proc/$1/fd/$2" 4<"/proc/$1/fd/$3" || :
+	kill -s CONT "$1"
+	{ echo >&3 && timeout 60 cat <&4 || kill -s KILL "$1"; } 3>>"/proc/$1/fd/$2" 4<"/proc/$1/fd/$3" || :
 } 2>/dev/null

@@ -57,32 +57,47 @@ func run(dir, wrapperID string) error {
 
 // await reads events until the wrapper asks for the report, or the watcher gives up.
 func (w *watcher) await(request, wrapper int) error {
-	const (
-		readable  = 1                    // POLLIN
-		gathering = 2 * time.Millisecond // waking up for each event would slow the job down
-	)
-	type pollFD struct {
-		fd             int32
-		events, result int16
-	}
+	const gathering = 4 * time.Millisecond // waking up for each event would slow the job down
+	fds := []pollFD{{fd: int32(request), events: readable}, {fd: int32(w.inotify), events: readable}}
 
 	for w.problem == "" {
-		fds := [2]pollFD{{fd: int32(request), events: readable}, {fd: int32(w.inotify), events: readable}}
-		timeout := syscall.Timespec{Sec: 1}
-		_, _, errno := syscall.Syscall6(syscall.SYS_PPOLL,
-			uintptr(unsafe.Pointer(&fds)), uintptr(len(fds)), uintptr(unsafe.Pointer(&timeout)), 0, 0, 0)
+		var err error
+		if w.readEvents() {
+			err = poll(fds[:1], gathering)
+		} else {
+			err = poll(fds, time.Second)
+		}
+
 		switch {
-		case errno != 0 && errno != syscall.EINTR:
-			return errno
-		case fds[0].result != 0:
-			return nil
+		case err != nil, fds[0].result != 0:
+			return err
 		case errors.Is(syscall.Kill(wrapper, 0), syscall.ESRCH): // the code may live on, so no report would be complete
 			return errors.New("the wrapper has ended")
 		}
+	}
+	return nil
+}
 
-		pause := syscall.NsecToTimespec(int64(gathering))
-		_ = syscall.Nanosleep(&pause, nil) // a shorter pause does no harm
-		w.readEvents()
+// pollFD is as in poll(2).
+type pollFD struct {
+	fd             int32
+	events, result int16
+}
+
+const readable = 1 // POLLIN
+
+func poll(fds []pollFD, timeout time.Duration) error {
+	limit := syscall.NsecToTimespec(int64(timeout))
+	var errno syscall.Errno
+	if timeout < time.Second { // an ordinary call would wake Go's scheduler too
+		_, _, errno = syscall.RawSyscall6(syscall.SYS_PPOLL,
+			uintptr(unsafe.Pointer(&fds[0])), uintptr(len(fds)), uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
+	} else {
+		_, _, errno = syscall.Syscall6(syscall.SYS_PPOLL,
+			uintptr(unsafe.Pointer(&fds[0])), uintptr(len(fds)), uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
+	}
+	if errno != 0 && errno != syscall.EINTR {
+		return errno
 	}
 	return nil
 }

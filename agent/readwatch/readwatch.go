@@ -28,9 +28,8 @@ type Use byte
 // The uses.
 const (
 	Unopened Use = '-'
-	Opened   Use = 'o' // for writing, or still at the end of the job
+	Opened   Use = 'o' // with the right to write; or replaced, which hides reads through a hard link
 	Read     Use = 'r' // opened without the right to write, or renamed
-	Replaced Use = 'x' // removed or replaced, before anybody had opened it
 	Unknown  Use = '?'
 )
 
@@ -98,7 +97,7 @@ func (r *Report) Use(p string) Use {
 	switch use := Use(r.files[file]); {
 	case isShared, use == Unopened && Use(r.dirs[dir]) != Unopened:
 		return Unknown
-	case use == Unopened, use == Opened, use == Read, use == Replaced:
+	case use == Unopened, use == Opened, use == Read:
 		return use
 	}
 	return Unknown

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"syscall"
+	"unsafe"
 )
 
 // Why a watcher gives up.
@@ -21,11 +22,12 @@ const (
 
 var problems = []string{noInotify, noWatches, lostEvents, noFiles}
 
-// events leaves out IN_ACCESS and IN_MODIFY. A job can cause millions of them, and a memory map causes none.
-const events = syscall.IN_OPEN | syscall.IN_CLOSE_NOWRITE | syscall.IN_CLOSE_WRITE | syscall.IN_MOVED_FROM |
-	syscall.IN_MOVED_TO | syscall.IN_DELETE | syscall.IN_ONLYDIR | syscall.IN_DONT_FOLLOW
+// events has one event for each read-only open, because each event costs the job time. IN_ACCESS would be worse: a job can
+// cause millions of these, and a memory map causes none.
+const events = syscall.IN_OPEN | syscall.IN_CLOSE_WRITE | syscall.IN_MOVED_FROM | syscall.IN_MOVED_TO |
+	syscall.IN_DELETE | syscall.IN_ONLYDIR | syscall.IN_DONT_FOLLOW
 
-// isOpen is Opened for a file that nobody has closed yet. The first close tells how it was opened.
+// isOpen is the use after the first open. That open was read-only, unless the next event closes a writable file.
 const isOpen Use = 'O'
 
 // watcher works in the directory meta/.
@@ -41,10 +43,23 @@ type watcher struct {
 	buffer [64 << 10]byte
 }
 
+// openInotify fails unless it leaves some instances for jobs, which share the account's limit with all watchers.
+func openInotify() (int, error) {
+	const reserve = 16
+	for range reserve {
+		spare, err := syscall.InotifyInit1(syscall.IN_CLOEXEC)
+		if err != nil {
+			return -1, err
+		}
+		defer syscall.Close(spare)
+	}
+	return syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC)
+}
+
 // start adds a watch for each directory of the list.
 func (w *watcher) start() {
 	var err error
-	if w.inotify, err = syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC); err != nil {
+	if w.inotify, err = openInotify(); err != nil {
 		w.problem = noInotify
 		return
 	}
@@ -103,20 +118,23 @@ func (w *watcher) readList(visit func(dir string) error) error {
 	}
 }
 
-// readEvents empties the kernel's queue.
-func (w *watcher) readEvents() {
+// readEvents empties the kernel's queue, and reports whether there were events.
+func (w *watcher) readEvents() (hasEvents bool) {
 	for w.problem == "" {
-		n, err := syscall.Read(w.inotify, w.buffer[:])
-		switch {
-		case errors.Is(err, syscall.EAGAIN):
-			return
-		case errors.Is(err, syscall.EINTR):
-		case err != nil:
-			w.problem = lostEvents
-		default:
+		n, _, errno := syscall.RawSyscall(syscall.SYS_READ,
+			uintptr(w.inotify), uintptr(unsafe.Pointer(&w.buffer)), uintptr(len(w.buffer)))
+		switch errno {
+		case 0:
 			w.noteAll(w.buffer[:n])
+			hasEvents = true
+		case syscall.EAGAIN:
+			return hasEvents
+		case syscall.EINTR:
+		default:
+			w.problem = lostEvents
 		}
 	}
+	return hasEvents
 }
 
 // noteAll takes whole events, as inotify(7) describes them.
@@ -137,22 +155,20 @@ func (w *watcher) noteAll(data []byte) {
 	}
 }
 
-// nextUse ignores what happens after the first write or replacement, because that is about the job's own content.
+// nextUse ignores what happens after the first write or replacement, because that is about the job's own content. The
+// kernel merges equal events that follow each other, so a read just before a write can look like the write alone.
 func nextUse(use Use, event uint32) Use {
-	const replaces = syscall.IN_DELETE | syscall.IN_MOVED_TO
 	switch {
 	case use != Unopened && use != isOpen:
 		return use
-	case event&(syscall.IN_CLOSE_NOWRITE|syscall.IN_MOVED_FROM) != 0:
-		return Read
 	case event&syscall.IN_CLOSE_WRITE != 0:
 		return Opened
-	case event&replaces != 0 && use == Unopened:
-		return Replaced
+	case use == isOpen, event&syscall.IN_MOVED_FROM != 0:
+		return Read
 	case event&syscall.IN_OPEN != 0:
 		return isOpen
 	}
-	return use
+	return Opened
 }
 
 // directoryUses has Unknown for each directory that is no longer the watched one. A file system that gives a directory
@@ -186,7 +202,7 @@ func (w *watcher) report() []byte {
 
 	for i, use := range w.uses {
 		if Use(use) == isOpen {
-			w.uses[i] = byte(Opened)
+			w.uses[i] = byte(Read)
 		}
 	}
 	return slices.Concat([]byte(reportHeader+"\n"), w.uses, dirs)

@@ -45,12 +45,13 @@ func (c *watcherCopy) renew(dir string) error {
 	defer c.mu.Unlock()
 	program := filepath.Join(dir, batch.WatcherFile)
 	now, err := os.Lstat(program)
-	if err == nil && c.checked != nil && now.Size() == c.checked.Size() && now.ModTime().Equal(c.checked.ModTime()) {
+	isExecutable := err == nil && now.Mode()&0o100 != 0
+	if isExecutable && c.checked != nil && now.Size() == c.checked.Size() && now.ModTime().Equal(c.checked.ModTime()) {
 		return nil
 	}
 
 	c.checked = nil
-	if err != nil || !isOwnProgram(dir, program) {
+	if !isExecutable || !isOwnProgram(dir, program) {
 		if err := copyOwnProgram(dir, program); err != nil {
 			return errors.Join(err, jobfile.RemoveAll(dir, dir))
 		}

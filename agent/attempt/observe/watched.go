@@ -48,7 +48,7 @@ func (m *Marks) ListForWatcher(root *os.Root) {
 func (m *Marks) watched(root *os.Root, job Job) (_ *readwatch.Report, problem string) {
 	switch {
 	case !m.IsWatched:
-		return nil, "the job had no watcher"
+		return nil, "the job had several nodes, or no watcher"
 	case job.WasRequeued:
 		return nil, "the watcher has seen only the last run of the requeued job"
 	}
@@ -82,8 +82,7 @@ func (o *observer) useOf(f markedFile) readwatch.Use {
 
 // clearsOnNode reports whether the watcher stands in for access times, and nobody has opened the given file.
 func (o *observer) clearsOnNode(f markedFile) bool {
-	use := o.useOf(f)
-	return o.problem != "" && (use == readwatch.Unopened || use == readwatch.Replaced)
+	return o.problem != "" && o.useOf(f) == readwatch.Unopened
 }
 
 // addWatched raises what the times say about a file by the opens that the watcher has seen.

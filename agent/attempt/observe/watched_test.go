@@ -40,20 +40,21 @@ func watch(t *testing.T, lines, afterProbes string, files ...File) Report {
 
 func TestWatcherAlone(t *testing.T) {
 	for line, want := range map[string]script.Access{
-		"ls -l d; test -s d/f; cat other":     no,
-		"echo new >d/g; cat d/g":              no,
-		": <d/f":                              yes,
-		": <>d/f":                             yes,
-		"ln -s d/f link; : <link":             yes,
-		"mv d e; : <e/f; mv e d":              yes,
-		"mv d/f g; mv g d/f":                  yes,
-		": <d/f; echo new >d/f":               yes,
-		": <d/f; echo new >g; mv g d/f":       yes,
-		"echo new >d/f":                       maybe,
-		"printf x 1<>d/f; : <d/f":             maybe,
-		"ln d/f g; : <g; rm g":                maybe,
-		"ln d/f g; rm d/f; echo new >d/f":     yes,
-		"mv d e; mkdir d; mv e/f g; cp g d/f": yes,
+		"ls -l d; test -s d/f; cat other": no,
+		"echo new >d/g; cat d/g":          no,
+		": <d/f":                          yes,
+		": <>d/f":                         yes,
+		"ln -s d/f link; : <link":         yes,
+		"mv d e; : <e/f; mv e d":          yes,
+		"mv d/f g; mv g d/f":              yes,
+		": <d/f; : <other; echo new >d/f": yes,
+		": <d/f; echo new >g; mv g d/f":   yes,
+		"echo new >d/f":                   maybe,
+		"printf x 1<>d/f; : <d/f":         maybe,
+		"ln d/f g; rm d/f; dd if=g of=d/f iflag=noatime; rm g": maybe,
+		"ln d/f g; : <g; rm g":                                 maybe,
+		"ln d/f g; rm d/f; echo new >d/f":                      yes,
+		"mv d e; mkdir d; mv e/f g; cp g d/f":                  yes,
 	} {
 		got := watch(t, line, noTimes, File{Path: "d/f"}, File{Path: "other"})
 		if got.Reads[0] != want || got.Unobserved != "" || !got.OnlyNode {
@@ -76,7 +77,7 @@ func TestBothWitnesses(t *testing.T) {
 
 func TestWatcherFails(t *testing.T) {
 	const overflow = `kill -STOP $watcher; i=$(cat /proc/sys/fs/inotify/max_queued_events)
-		while [ $i -gt 0 ]; do : <read; i=$((i - 1)); done; kill -CONT $watcher`
+		while [ $i -gt 0 ]; do : <read; : <.; i=$((i - 1)); done; kill -CONT $watcher`
 
 	for line, reason := range map[string]string{
 		"kill -KILL $watcher":                "the watcher did not start, or was killed",
@@ -98,6 +99,10 @@ func TestWatcherIgnoresSignals(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("kill -%s $watcher", signal))
 	}
 	wantReport(t, watch(t, strings.Join(lines, "; "), noTimes, File{Path: "unread"}), "", no)
+}
+
+func TestStoppedWatcherHoldsNoJob(t *testing.T) {
+	wantReport(t, watch(t, "kill -STOP $watcher", noTimes, File{Path: "unread"}), "", no)
 }
 
 func TestNodeOfEachPartCounts(t *testing.T) {

@@ -159,7 +159,7 @@ type siteQuality struct {
 
 var (
 	localDisk   = siteQuality{seesReads: true, seesOverwrite: true}
-	onlyWatcher = siteQuality{seesReads: true, seesOnlyOpens: true}
+	onlyWatcher = siteQuality{doubtsRewritten: true, seesReads: true, seesOnlyOpens: true}
 )
 
 // compare checks the provenance of a step's job.

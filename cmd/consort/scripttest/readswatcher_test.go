@@ -81,9 +81,7 @@ func compareWatched(p generatedProject, command string, step tracedStep) {
 	p.resume(job)
 
 	p.do("consort run -q --attach " + job)
-	site := onlyWatcher
-	site.doubtsRewritten = true // the watcher cannot tell the download from a read by the job
-	p.compare(job, step, site)
+	p.compare(job, step, onlyWatcher)
 }
 
 // compareInParts runs the first lines of a step before a checkpoint, and the others after it. Both parts read files.
