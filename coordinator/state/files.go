@@ -35,7 +35,8 @@ type database struct {
 	sinceErase *sync.WaitGroup // the readers that began after the last Erase; guarded by Store.applying
 	gaps       scan.Tracker
 	check      *tableCheck
-	sync       func() error // nil: writes are not synced
+	sync       func() error        // nil: writes are not synced
+	syncer     *badgerfiles.Syncer // likewise
 }
 
 // Update writes a transaction, and syncs it.
@@ -61,6 +62,9 @@ func (db *database) syncWrites() error {
 // Close waits for the check of the files, and closes the database.
 func (db *database) Close() error {
 	<-db.check.done
+	if db.syncer != nil {
+		db.syncer.Close()
+	}
 	return errors.Join(db.DB.Close(), filelock.Close(db.lock))
 }
 
@@ -210,7 +214,8 @@ func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	if err == nil {
 		opened := &database{DB: db, lock: lock, name: name, check: check, sinceErase: new(sync.WaitGroup)}
 		if syncWrites {
-			opened.sync = db.Sync
+			opened.syncer = badgerfiles.NewSyncer(path, db.Sync)
+			opened.sync = opened.syncer.Sync
 		}
 		return opened, nil
 	}
