@@ -92,9 +92,12 @@ func (s *Sandbox) protectingMounts(data []string) []string {
 	}
 	fixed = slices.DeleteFunc(fixed, func(dir string) bool { return dir == "/" }) // only root can change it
 
-	// A mount point cannot be renamed. So no job can replace these folders.
-	all := mounts("--dev-bind", parents(slices.Concat(fixed, s.hidden, withoutLinks(data))))
-	fixed = slices.DeleteFunc(fixed, func(dir string) bool { return covers(s.hidden, dir) }) // each mount takes time
+	// A mount point cannot be renamed. So no job can replace these folders. Each mount takes time, and none is needed in
+	// a folder that is read-only or hidden.
+	pinned := parents(slices.Concat(fixed, s.hidden, withoutLinks(data)))
+	fixed = slices.DeleteFunc(outermost(fixed), func(dir string) bool { return covers(s.hidden, dir) })
+	pinned = slices.DeleteFunc(pinned, func(dir string) bool { return covers(fixed, dir) || covers(s.hidden, dir) })
+	all := mounts("--dev-bind", pinned)
 	all = append(all, mounts("--ro-bind", fixed)...)
 	for _, file := range s.exposed {
 		if file, err := realPath(file); err == nil {
@@ -229,6 +232,9 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 		})
 	} else if spec.CutNetwork {
 		job.options = append(job.options, ownNetwork)
+	}
+	if spec.TmpDir != "" && (s.tmp != "" || spec.Isolate) {
+		_ = os.Symlink(filepath.Dir(spec.TmpDir), filepath.Join(spec.TmpDir, batch.TmpLink)) // otherwise the wrapper makes one
 	}
 	return s.command(job, argv...), nil
 }
