@@ -80,14 +80,32 @@ write_exit() {
 	} >"$dir/exit.new" && is_whole "$dir/exit.new"
 }
 
-# sync_report: writes the folder to disk. NFS has sent each file to the server when the file was closed.
-sync_report() {
-	if [ -d /proc/fs/nfsfs ] && [ "$(stat -f -c %T "$dir")" = nfs ]; then
-		"$sync" "$dir/exit.new" # with a write delegation, closing does not wait for the server
-	else
-		"$sync" "$dir" "$dir"/*
-	fi
+# list_report: sets report to the names that the agent needs after a power cut, one on each line. The folder itself
+# stands for its empty files. NFS has sent each file to the server when the file was closed.
+list_report() {
+	report=./exit.new # with a write delegation, closing does not wait for the server
+	[ ! -d /proc/fs/nfsfs ] || [ "$(stat -f -c %T "$dir")" != nfs ] || return 0
+	report=$report$newline.
+	for path in "$dir"/*; do
+		case ${path##*/} in
+		exit.new | started | room | processor) ;; # exit.new repeats started, and no decision depends on the processor
+		wrapper | params.json | secrets.json | watch-list | probe-* | *"$newline"*) ;; # the agent does not read them again
+		*)
+			[ -n "${has_inputs-yes}" ] || [ "${path##*/}" != inputs.json ] || continue
+			[ ! -f "$path" ] || [ ! -s "$path" ] || report=$report$newline./${path##*/}
+			;;
+		esac
+	done
 } 2>/dev/null
+
+sync_report() (
+	list_report
+	cd "$dir" || exit
+	IFS=$newline
+	set -f
+	# shellcheck disable=SC2086 # a list
+	exec "$sync" $report
+) 2>/dev/null
 
 # report_end STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk
 # before the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
@@ -96,8 +114,10 @@ report_end() {
 	use_probes
 	end_read_watcher
 	until_written write_exit "$1" "${2:--}"
-	sync_outputs || until_written write_exit "$1" sync
-	sync_report
+	if ! sync_outputs; then
+		until_written write_exit "$1" sync
+		sync_report
+	fi
 	# An empty file refers to exit.new, and needs no process. But the code may have made one, or used up the quota.
 	if [ -e "$dir/exit" ] || [ -L "$dir/exit" ] || ! command : 2>/dev/null >"$dir/exit"; then
 		mv -f "$dir/exit.new" "$dir/exit" || exit 74

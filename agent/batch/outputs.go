@@ -34,7 +34,7 @@ var (
 func (p Program) outputsScript() string {
 	own := []string{p.WorkDir, p.Stdout, p.Stderr, p.TmpDir, p.Home}
 	own = slices.DeleteFunc(own, func(path string) bool { return path == "" })
-	return strings.NewReplacer("@REFUSED@", quote(refusedText), "@OWN@", quoteAll(own)).Replace(outputsText)
+	return strings.NewReplacer("@REFUSED@", quote(refusedText), "@OWN@", quoteAll(own), "@LINK@", TmpLink).Replace(outputsText)
 }
 
 // refusalPrefix matches what sync and dd print before the name of a file.

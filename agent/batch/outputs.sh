@@ -56,18 +56,41 @@ has_fence() {
 	too_old=$(find "$dir/started" "$dir/exit.new" ! -cnewer "$dir/fence") && [ -z "$too_old" ]
 } 2>/dev/null
 
-# ask_this_node: sets refused. On NFS, asking for the times of a file sends its last writes, which can be refused too.
-ask_this_node() {
-	if has_fence; then
-		refused=$(fence=$dir/fence && refused_files @OWN@)
-		[ -z "$refused" ] && has_new_refusals || return 0
-	fi
-	refused=$(refused_files @OWN@)
+# is_empty PATH: for a file or a directory. The link of the sandbox does not count.
+is_empty() {
+	[ -d "$1" ] || { [ ! -s "$1" ]; return; }
+	for entry in "$1"/* "$1"/.[!.]* "$1"/..?*; do
+		[ "${entry##*/}" != @LINK@ ] || continue
+		[ ! -e "$entry" ] && [ ! -L "$entry" ] || return 1
+	done
+	[ -r "$1" ]
 }
 
-# sync_outputs: writes the code's files to disk. If one is refused, it fails, and the file refused has the reason.
+# ask_this_node: sets refused, and syncs the report in the same call. On NFS, asking for the times of a file sends its last
+# writes, which can be refused too, and a refused write can leave a file empty.
+ask_this_node() {
+	set --
+	for path in @OWN@; do
+		if [ "$#" = 0 ] || [ -d /proc/fs/nfsfs ] || ! is_empty "$path"; then set -- "$@" "$path"; fi
+	done
+	list_report
+
+	if has_fence; then
+		refused=$(fence=$dir/fence along=$report && refused_files "$@")
+		[ -z "$refused" ] && has_new_refusals || return 0
+	fi
+	refused=$(along=$report && refused_files "$@")
+}
+
+# sync_outputs: writes the code's files and the report to disk. If a file is refused, it fails, and the file refused has
+# the reason.
 sync_outputs() {
-	if [ "$nodes" -eq 1 ]; then ask_this_node; else ask_nodes; fi
+	if [ "$nodes" -eq 1 ]; then
+		ask_this_node
+	else
+		ask_nodes
+		sync_report
+	fi
 	await_early_answer
 	[ -z "$refused" ] || until_written write_refused
 	[ ! -e "$dir/refused" ]

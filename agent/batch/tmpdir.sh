@@ -18,7 +18,9 @@ fi
 
 # The path of a socket has at most 107 bytes. A link makes a long path short, and the files stay on their disk. It
 # leads to the parent folder, because commands such as find do not follow a link at the end of a path.
-if [ "${#tmp}" -gt 50 ]; then
+if [ "${#tmp}" -gt 50 ] && [ /tmp -ef "$tmp" ] && [ /tmp/@LINK@/"${tmp##*/}" -ef "$tmp" ]; then
+	tmp=/tmp/@LINK@/${tmp##*/} # the sandbox has this link, in a /tmp of the job's own
+elif [ "${#tmp}" -gt 50 ]; then
 	random=$$
 	[ ! -r /proc/sys/kernel/random/uuid ] || read -r random </proc/sys/kernel/random/uuid
 	for place in /tmp /var/tmp /dev/shm; do

@@ -67,6 +67,9 @@ type Program struct {
 	// Home is the absolute path of the code's home folder, or empty. Its files count as the code's, as those in WorkDir.
 	Home string
 
+	// HasNoInputs is whether the list of inputs is empty, so that the wrapper need not write it to disk.
+	HasNoInputs bool
+
 	// WatcherDir has the watcher, which the wrapper starts next to a code on one node. Empty: no reads are watched.
 	WatcherDir string
 
@@ -232,6 +235,11 @@ func (p Program) script(dir string) string {
 		stdin = os.DevNull
 	}
 
+	hasInputs := "yes"
+	if p.HasNoInputs {
+		hasInputs = ""
+	}
+
 	epoch := strconv.FormatUint(p.Epoch, 10)
 	environment := quoteAll(append(p.environment(), JobVariable+"="+p.Job, EpochVariable+"="+epoch))
 
@@ -247,7 +255,7 @@ func (p Program) script(dir string) string {
 		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", killsText+memoryText, "@WATCH@", p.watchScript(),
 		"@LAUNCHER@", p.launcherScript()+p.ownStepsScript(), "@SRUN@", quote(p.Srun),
 		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(), "@PROBES@", ProbesScript+WatcherScript,
-		"@WATCHER@", quote(p.WatcherDir),
+		"@WATCHER@", quote(p.WatcherDir), "@INPUTS@", hasInputs,
 	).WriteString(&text, wrapperText)
 	return text.String()
 }
@@ -273,6 +281,10 @@ func (v Variables) script() string {
 		"@HIDDEN@", strings.Join(append([]string{JobVariable}, v.Hidden...), " | ")).Replace(variablesText)
 }
 
+// TmpLink is the name of a link to the parent of Program.TmpDir. A sandbox that mounts TmpDir at /tmp can create the link
+// there, which spares the wrapper two programs.
+const TmpLink = ".consort-job"
+
 //go:embed tmpdir.sh
 var tmpDirText string
 
@@ -281,7 +293,7 @@ func (p Program) tmpDirScript() string {
 	if p.TmpDir == "" {
 		return ""
 	}
-	return tmpDirText
+	return strings.ReplaceAll(tmpDirText, "@LINK@", TmpLink)
 }
 
 //go:embed limit.sh

@@ -24,6 +24,7 @@ notifier=
 sampler=
 spent=0 # seconds of the run limit that are over when the code starts
 has_tasks=
+has_inputs=@INPUTS@
 srun=@SRUN@
 watcher_dir=@WATCHER@
 

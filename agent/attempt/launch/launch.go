@@ -158,6 +158,7 @@ func WriteWrapper(r *workspace.Ready, p batch.Program) error {
 	p.WorkDir, p.Stdout, p.Stderr = r.Dir.Work(), r.Dir.MetaFile(jobdir.Stdout), r.Dir.MetaFile(jobdir.Stderr)
 	p.Home = r.Dir.Home()
 	p.WatcherDir = r.WatcherDir
+	p.HasNoInputs = len(r.Lease.Inputs) == 0
 	if slices.Contains(p.Env, "TMPDIR="+r.Dir.Tmp()) { // neither the policy nor the definition has chosen another
 		p.TmpDir = r.Dir.Tmp()
 	}
