@@ -375,7 +375,7 @@ func (j *Job) update() (changed bool) {
 			j.tracker.noteCompleted(j)
 		}
 		j.tracker.noteRunTime(j)
-		j.tracker.starts.note(j.evidence, now.Record.Cause)
+		j.tracker.starts.note(j.evidence, now.Record.Cause, j.spec.Dir)
 		if !j.tracker.direct && !j.isPacked() && !j.evidence.neverLeft {
 			j.tracker.noteEnd()
 		}

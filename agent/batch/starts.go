@@ -19,10 +19,10 @@ type starts struct {
 	last   time.Time
 }
 
-// note is called at the end of each job.
-func (s *starts) note(e evidence, cause Cause) {
+// note is called at the end of each job. A trusted system reports that end before anybody has looked into the folder.
+func (s *starts) note(e evidence, cause Cause, dir string) {
 	switch {
-	case e.started != nil:
+	case e.started != nil, e.trusted && hasFile(dir, StartedFile):
 		s.failed = 0
 	case cause == Unknown && !e.cancelled && !e.isScript: // a wrong --output is no fault of the site
 		s.failed, s.last = s.failed+1, time.Now()
