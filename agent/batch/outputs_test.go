@@ -21,11 +21,13 @@ func (a *attempt) failSync(t *testing.T, path, reason string) {
 // TestRefusedFiles: a job fails if the disk refuses one of its files, and only then.
 func TestRefusedFiles(t *testing.T) {
 	const script = `mkdir sub; echo result >"sub/an answer"; echo x >../home/cache; echo x >../other; echo x >locked
-chmod 0 locked; mkfifo pipe; ln -s ../other link; seq 120 | xargs touch; echo log`
+chmod 0 locked; mkfifo pipe; ln -s ../other link; seq 120 | xargs touch; echo log; echo x >"two
+lines"`
 	shells(t, func(t *testing.T, shell []string) {
 		for _, c := range []struct{ path, reason, want string }{
 			{"work/sub/an answer", "EDQUOT", "work/sub/an answer': Disk quota exceeded"},
 			{"home/cache", "EACCES", "home/cache': Permission denied"}, // as with an expired ticket of Kerberos
+			{"work/two\nlines", "EIO", "Input/output error"},
 			{"stdout", "EIO", "stdout': Input/output error"},
 			{"other", "EDQUOT", ""},
 			{"work/1", "EINVAL", ""},

@@ -98,6 +98,11 @@ func (a *attempt) whole(t *testing.T) bool {
 			whole = false
 		}
 	}
+	report, _ := os.ReadFile(filepath.Join(a.dir, endedFile))
+	if _, err := parseExit(report); err != nil {
+		t.Logf("%s: %v", endedFile, err)
+		whole = false
+	}
 	_, err := os.Lstat(filepath.Join(a.dir, "work/soft"))
 	return whole && err == nil
 }
