@@ -16,8 +16,7 @@ func TestFirstJobs(t *testing.T) {
 	cases := []struct{ name, commands, want string }{
 		{
 			"a published code", `
-			JOB=$(consort job submit periodogram -f series=@examples/periodogram/sunspots.csv --wait)
-			consort job results get "$JOB" -d sunspots
+			consort job submit periodogram -f series=@examples/periodogram/sunspots.csv --wait -d sunspots
 			cat sunspots/summary.txt`,
 			`best period +1[01]\.\d+ yr`,
 		},

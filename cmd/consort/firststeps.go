@@ -24,9 +24,8 @@ func firstSteps(program, base string, token bool) string {
 
 Or find the sunspot cycle from another terminal. "examples" writes the example codes and their data to ./examples:
 %[4]s  %[1]s examples
-  %[1]s --server %[2]s job submit periodogram -f series=@%[6]s --label sunspots --wait
-  %[1]s --server %[2]s job results get --label sunspots -d sunspots
-  cat sunspots/*/summary.txt
+  %[1]s --server %[2]s job submit periodogram -f series=@%[6]s --wait -d sunspots
+  cat sunspots/summary.txt
 
 The same job with curl:
   curl -sS -D- -o/dev/null%[5]s -F series=@%[6]s -F PHASE=RUN %[2]s/rest/periodogram

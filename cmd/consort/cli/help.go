@@ -10,7 +10,7 @@ You want to:
   log in                        consort login https://consort.example.org
   run your own script           consort run fit.py data.fits
   see which codes you can run   consort definition ls
-  run a code                    consort job submit periodogram -f series=@sunspots.csv --wait
+  run a code                    consort job submit periodogram -f series=@sunspots.csv --wait -d out
   run it for many files         consort sweep submit periodogram --name all --each series=@'*.csv'
   see your jobs                 consort job ls
   learn why a job waits         consort job why j01ke5nz

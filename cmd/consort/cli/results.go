@@ -141,10 +141,7 @@ func (a *App) getResults(cmd *cobra.Command, c *userapi.Client, f *getFlags, nam
 		if f.isSet() {
 			dir = filepath.Join(dir, userapi.SafeName(job.ID))
 		}
-		d.report(func() {
-			a.warnIncomplete(job)
-			d.step = recorded.step(job.ID, cmp.Or(job.Script, job.Definition), dir, append([]string{"job", "results", "get", job.ID}, names...)...)
-		})
+		d.announce(recorded, job, dir, names)
 		return d.fetchResults(ctx, job, wanted, dir)
 	}
 	files, err := a.downloadResults(cmd.Context(), c, len(jobs), a.newMeter(), f.replace, fetch)
@@ -157,6 +154,15 @@ func (a *App) getResults(cmd *cobra.Command, c *userapi.Client, f *getFlags, nam
 		return errors.Join(a.printJSON(files), lacking)
 	}
 	return lacking
+}
+
+// announce warns about incomplete results, and begins the record of their download. names are those that the user gave.
+func (f *resultDownload) announce(recorded *downloads, job *userapi.Job, dir string, names []string) {
+	words := append([]string{"job", "results", "get", job.ID}, names...)
+	f.report(func() {
+		f.app.warnIncomplete(job)
+		f.step = recorded.step(job.ID, cmp.Or(job.Script, job.Definition), dir, words...)
+	})
 }
 
 // chooseResults returns the named results of a job, or all if there are no names.

@@ -21,7 +21,7 @@ import (
 
 // resultOutput is what the jobs of one "results get" share. Only their reports may change it.
 type resultOutput struct {
-	files []fetchedFile // for the JSON output
+	files []fetchedFile // those that were not printed
 	err   error         // of standard output
 }
 
@@ -33,6 +33,8 @@ type resultDownload struct {
 	meter   *meter
 	output  *resultOutput
 	report  inTurn // for all that prints, or changes what jobs share
+
+	isSilent bool // standard output is not for the paths of the files
 
 	step  *history.Step
 	paths map[string]string // of the results, by their ids
@@ -190,7 +192,7 @@ func (f *resultDownload) reportDelivery(job *userapi.Job, d *delivery.Delivery, 
 			}
 			note(file)
 			shown := filepath.Join(dir, file.Path)
-			if f.app.output != jsonFormat {
+			if f.app.output != jsonFormat && !f.isSilent {
 				fmt.Fprintln(out, shown)
 				continue
 			}

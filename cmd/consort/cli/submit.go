@@ -22,7 +22,7 @@ import (
 // submitFlags are the flags of job submit.
 type submitFlags struct {
 	parameters, inputs         []string
-	key, timeout, like         string
+	key, timeout, like, dir    string
 	unset                      []string
 	wait, draft, reuse, dryRun bool
 	partial                    bool
@@ -47,6 +47,9 @@ Set inputs with -f:
   -f NAME=upload:ID           a file uploaded with "consort upload send" or another tus client
   -f NAME=URL                 an http, https or s3 URL, which the site downloads; for passwords, see consort credential
 
+With --wait -d DIR, the results are downloaded into DIR when the job has ended, as by "consort job results get". If the
+job has failed, the results that it has are downloaded too. Standard output still has only the job's id.
+
 --like JOB repeats a job with the same version, parameters, inputs, resources, label and sites, except for those that
 you set. No file is uploaded again. To use the current version, also give the code's name. Give secrets again.
 
@@ -61,7 +64,7 @@ new job gets the results of that job at once, and its provenance says so.
 With --dry-run, no job is created and no file is uploaded. The command prints which sites could run the job, why the
 others cannot, and how long such jobs usually wait (the median and the 90th percentile). The exit status is 0 if at
 least one site could run the job.`,
-		`  consort job submit periodogram -p min_period=2 -f series=@sunspots.csv --wait
+		`  consort job submit periodogram -p min_period=2 -f series=@sunspots.csv --wait -d out
   consort job submit fold -f series=@sunspots.csv -p period=11.0
   consort job submit probe -f input=consort:j01ke5nz/answer --run-id night-42
   consort job submit merge -f catalogues=sweep:detect/catalogue
@@ -86,6 +89,8 @@ least one site could run the job.`,
 		})
 	cmd.ValidArgsFunction = a.completeDefinitions()
 	f.add(cmd)
+	cmd.Flags().StringVarP(&f.dir, "dir", "d", "", "with --wait: download the results into this `directory`")
+	must(cmd.MarkFlagDirname("dir"))
 	must(cmd.RegisterFlagCompletionFunc("like", a.completeJobs()))
 	return cmd
 }
@@ -123,6 +128,9 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	}
 
 	if err := f.check(cmd); err != nil {
+		return err
+	}
+	if err := f.checkDir(cmd); err != nil {
 		return err
 	}
 	if err := addParameters(cmd, f.parameters, &s); err != nil {
@@ -303,7 +311,7 @@ func (a *App) reportReuse(ctx context.Context, c *userapi.Client, made *userapi.
 	}
 }
 
-// finishSubmit prints the new job and, with --wait, waits for it.
+// finishSubmit prints the new job and, with --wait, waits for it. With -d, it then downloads the results.
 func (a *App) finishSubmit(
 	ctx context.Context, c *userapi.Client, job userapi.Ref, f *submitFlags, timeout time.Duration,
 ) error {
@@ -319,6 +327,9 @@ func (a *App) finishSubmit(
 		limited, cancel := withOptionalTimeout(ctx, timeout)
 		defer cancel()
 		waitErr = a.waitForJob(limited, c, job, timeout)
+		if f.dir != "" && mayHaveResults(waitErr) {
+			waitErr = errors.Join(waitErr, a.downloadSubmitted(ctx, c, job.ID, f.dir))
+		}
 	case f.draft:
 		a.notify("Draft created. Run it with: consort job run %s", job.ID)
 	default:
