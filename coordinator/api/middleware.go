@@ -27,6 +27,7 @@ import (
 	"consort/shared/failover"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
+	"consort/shared/siteapi"
 	"consort/shared/telemetry"
 	"consort/shared/userapi"
 )
@@ -87,12 +88,26 @@ func (s *Server) logRequest(c *fiber.Ctx, took time.Duration) {
 		route = "none" // no handler was called: unknown path or method, or refused by the middleware
 	}
 	s.metrics.observe(c.Method(), route, status, took)
-	if !s.cfg.Logger.Enabled(request.Context(c), slog.LevelInfo) {
+
+	level := slog.LevelInfo
+	if status < http.StatusBadRequest && isAgentRoutine(route) {
+		level = slog.LevelDebug
+	}
+	if !s.cfg.Logger.Enabled(request.Context(c), level) {
 		return
 	}
-	s.cfg.Logger.InfoContext(request.Context(c), "request",
+	s.cfg.Logger.Log(request.Context(c), level, "request",
 		"method", c.Method(), "path", request.LoggedPath(c), "status", status, "took", took,
 		"client", request.Client(c), "principal", telemetry.Safe(request.Principal(c).Name))
+}
+
+// isAgentRoutine reports whether agents call a route in their ordinary work, often several times for each job. An
+// enrolment and the fetching of secrets or credentials are worth a line in the log.
+func isAgentRoutine(route string) bool {
+	if !strings.HasPrefix(route, "/sites/v1/") || route == siteapi.EnrolPath {
+		return false
+	}
+	return !strings.HasSuffix(route, "/secrets") && !strings.Contains(route, "/credentials")
 }
 
 var validHost = lazyregexp.New(`^(\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9._-]{1,253})(:[0-9]{1,5})?$`)
