@@ -18,6 +18,7 @@ import (
 	"consort/agent/journal"
 	"consort/agent/policy"
 	"consort/shared/atomicfile"
+	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
 )
 
@@ -53,7 +54,7 @@ func privateFolderCandidates() []string {
 	return all
 }
 
-var unfitMount = regexp.MustCompile(`^/$|^/(boot|dev|etc|proc|run|snap|sys|usr|var)(/|$)|(?i)tmp|scratch|\\`)
+var unfitMount = lazyregexp.New(`^/$|^/(boot|dev|etc|proc|run|snap|sys|usr|var)(/|$)|(?i)tmp|scratch|\\`)
 
 // diskFileSystems are the types in statfs(2) of lasting file systems on a disk of this machine; the last is ZFS.
 var diskFileSystems = []uint32{
@@ -242,7 +243,7 @@ func (c *Config) writeMoved(path string, places []place) error {
 	return nil
 }
 
-var firstTable = regexp.MustCompile(`(?m)^[ \t]*\[|\z`)
+var firstTable = lazyregexp.New(`(?m)^[ \t]*\[|\z`)
 
 // setPath sets a key before the first table of a TOML file.
 func setPath(text []byte, key, path string) []byte {

@@ -9,13 +9,13 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/coordinator/api/page"
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 )
 
 // WebConfig is the [web] table of coordinator.toml: how the web pages present the server.
@@ -98,7 +98,7 @@ func (f *File) checkOrigins(path string) (errs config.Errors) {
 	return errs
 }
 
-var originHost = regexp.MustCompile(`^(\[[0-9a-f:]+\]|[a-z0-9._-]+)$`)
+var originHost = lazyregexp.New(`^(\[[0-9a-f:]+\]|[a-z0-9._-]+)$`)
 
 // parseOrigin returns an origin in lower case, without the default port and without a final slash (RFC 6454, 6.2).
 func parseOrigin(written string) (string, error) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	"consort/agent/allow"
 	"consort/agent/attempt/launch"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
 )
 
@@ -121,4 +121,4 @@ func TryReports(ctx context.Context, system Batch, t agent.Trial) (all []Result)
 	return all
 }
 
-var reportLine = regexp.MustCompile(`(?m)^report (\d+) (.*)$`)
+var reportLine = lazyregexp.New(`(?m)^report (\d+) (.*)$`)

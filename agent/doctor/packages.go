@@ -2,13 +2,13 @@ package doctor
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent"
 	"consort/agent/environment"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
@@ -44,7 +44,7 @@ func (t *trials) checkPackages(site agent.Config, output string) []Result {
 		"images", offer.Platform, offer.Glibc))}
 }
 
-var platformLine = regexp.MustCompile(`(?m)^platform (\w+) (?:glibc )?(2\.\d\d)?`)
+var platformLine = lazyregexp.New(`(?m)^platform (\w+) (?:glibc )?(2\.\d\d)?`)
 
 // withPackages puts the questions of checkPackages before the command of a trial job.
 func (t *trials) withPackages(site agent.Config, command []string) []string {

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"consort/agent/jobfile"
 	"consort/shared/atomicfile"
+	"consort/shared/lazyregexp"
 )
 
 // ErrInUse means that an environment cannot be removed.
@@ -54,7 +54,7 @@ type Folder struct {
 // linkName is the path of the link in an attempt's folder.
 const linkName = "own/packages"
 
-var validName = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-z]{6}$`)
+var validName = lazyregexp.New(`^[0-9a-f]{8}-[0-9a-z]{6}$`)
 
 func (f Folder) dir(name string) string    { return filepath.Join(f.Dir, name) }
 func (f Folder) record(name string) string { return f.dir(name) + ".json" }

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"sync"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent/policy"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
@@ -43,5 +43,5 @@ func Platform(p *policy.Policy) string {
 // glibc returns the version of this machine's C library, or "" if it is another one.
 var glibc = sync.OnceValue(func() string {
 	out, _ := exec.Command("/bin/sh", "-c", "command -p getconf GNU_LIBC_VERSION").Output()
-	return string(regexp.MustCompile(`2\.\d\d`).Find(out))
+	return string(lazyregexp.New(`2\.\d\d`).Find(out))
 })

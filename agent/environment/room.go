@@ -4,13 +4,13 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
@@ -76,7 +76,7 @@ func (f Folder) makeRoom(next *Installation, limits *packages.Offer) error {
 	return nil
 }
 
-var fullDiskWords = regexp.MustCompile(`(?i)no space left|quota|failure writing output|write failed|disk (is|may have been) full`)
+var fullDiskWords = lazyregexp.New(`(?i)no space left|quota|failure writing output|write failed|disk (is|may have been) full`)
 
 // isDiskFull reports whether an installation has failed for lack of room. Installers do not always say so.
 func (f Folder) isDiskFull(err error) bool {

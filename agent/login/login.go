@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 
 	"consort/agent/batch/program"
 	"consort/agent/policy"
+	"consort/shared/lazyregexp"
 )
 
 // Environment is what a login shell passes to its commands.
@@ -131,9 +131,9 @@ func beforeLogin(shell string) []string {
 
 var (
 	// ofSession matches the variables that are wrong in another process or on another machine.
-	ofSession = regexp.MustCompile(
+	ofSession = lazyregexp.New(
 		`^(_|(OLD)?PWD|SHLVL|TERM|TMUX|STY|ZELLIJ|DISPLAY|HOST(NAME)?|PS\d|XDG_RUNTIME_DIR|(SSH|DBUS)_\w+)$`)
-	function = regexp.MustCompile(`^BASH_FUNC_([\w.:-]+)(%%|\(\))$`)
+	function = lazyregexp.New(`^BASH_FUNC_([\w.:-]+)(%%|\(\))$`)
 )
 
 func parse(fields []string) *Environment {

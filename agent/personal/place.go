@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 	"consort/agent"
 	"consort/agent/batch/program"
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 )
 
 // Place says where the jobs of a site run. What is empty is found out, or asked for.
@@ -91,7 +91,7 @@ func associations(ctx context.Context, field string, filters ...string) []string
 	return words(ctx, "sacctmgr", append(args, filters...)...)
 }
 
-var clusterName = regexp.MustCompile(`(?m)^ClusterName *= *(\S+)|\z`)
+var clusterName = lazyregexp.New(`(?m)^ClusterName *= *(\S+)|\z`)
 
 func slurmCluster(ctx context.Context) string {
 	out, _ := program.Output(ctx, "", "scontrol", "show", "config") // there may be no Slurm

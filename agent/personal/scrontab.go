@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +16,7 @@ import (
 	"consort/shared/shellword"
 )
 
-var forCron = regexp.MustCompile(`(?m)^s?cron(tab)?$`)
+var forCron = lazyregexp.New(`(?m)^s?cron(tab)?$`)
 
 // cronPlace returns the QoS or the partition that the centre has for scrontab. Both can be empty.
 func cronPlace(ctx context.Context) Place {
@@ -101,7 +100,7 @@ func readTable(ctx context.Context) (string, error) {
 	return table + "\n", err
 }
 
-var cronJob = regexp.MustCompile(`(?m)^\s*[\d*@]`)
+var cronJob = lazyregexp.New(`(?m)^\s*[\d*@]`)
 
 // changeTable replaces the site's entry. It leaves an unchanged table alone, because Slurm submits all entries anew.
 func (f Folder) changeTable(ctx context.Context, out io.Writer, entry string) error {

@@ -11,13 +11,13 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 	"consort/shared/userkey"
 )
@@ -317,7 +317,7 @@ func describeDuration(d time.Duration) string {
 	return config.Duration(d).String()
 }
 
-var variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+var variablePattern = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // MaySet reports whether a site may set an environment variable for codes.
 func MaySet(name string) bool {

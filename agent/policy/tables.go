@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"regexp"
 	"time"
 
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
 )
@@ -71,7 +71,7 @@ type Cache struct {
 	ReadOnly bool   `toml:"read_only,omitempty"` // all jobs read Path; false: each owner has a folder in it
 }
 
-var notInFolderName = regexp.MustCompile(`[^A-Za-z0-9]+`)
+var notInFolderName = lazyregexp.New(`[^A-Za-z0-9]+`)
 
 // OwnerFolder returns the name of an owner's folder in the cache. The hash keeps apart owners whose names differ only
 // in case or in characters that are left out.

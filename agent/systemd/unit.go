@@ -4,9 +4,10 @@ package systemd
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // Unit describes the service of one site's agent.
@@ -19,7 +20,7 @@ type Unit struct {
 }
 
 // neededVariable matches the variables by which an agent finds its batch system, its modules and the coordinators.
-var neededVariable = regexp.MustCompile(`^(PATH|LD_LIBRARY_PATH|MODULEPATH|MODULESHOME|LMOD_CMD|SSL_CERT_(FILE|DIR)|` +
+var neededVariable = lazyregexp.New(`^(PATH|LD_LIBRARY_PATH|MODULEPATH|MODULESHOME|LMOD_CMD|SSL_CERT_(FILE|DIR)|` +
 	`SLURM_CONF(_SERVER)?|CONDOR_CONFIG|PBS_(CONF_FILE|SERVER|DEFAULT)|SGE_(ROOT|CELL|QMASTER_PORT)|OARCONFFILE|` +
 	`(?i:(https?|all|no)_proxy))=.`)
 

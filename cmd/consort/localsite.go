@@ -23,6 +23,7 @@ import (
 	"consort/cmd/consort/cli"
 	"consort/coordinator"
 	"consort/shared/atomicfile"
+	"consort/shared/lazyregexp"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 	"consort/shared/telemetry"
@@ -196,7 +197,7 @@ func allowPublished(path string, definitions []userapi.DefinitionSummary) error 
 // ownKeyMark follows the key that allowScripts has written.
 const ownKeyMark = ` # of the user who has started "consort dev"`
 
-var ownKey = regexp.MustCompile(`\["[^"]*"\]` + ownKeyMark)
+var ownKey = lazyregexp.New(`\["[^"]*"\]` + ownKeyMark)
 
 // allowScripts gives the policy a rule with the user's key, in place of an earlier key.
 func allowScripts(path, key string) error {

@@ -7,6 +7,7 @@ import (
 
 	"consort/cmd/consort/cli"
 	"consort/shared/interrupt"
+	_ "consort/shared/startheap" // commands start faster
 	"consort/shared/telemetry"
 )
 

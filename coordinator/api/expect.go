@@ -2,22 +2,22 @@ package api
 
 import (
 	"net/http"
-	"regexp"
 
 	"github.com/valyala/fasthttp"
 
 	"consort/coordinator/api/request"
+	"consort/shared/lazyregexp"
 )
 
 // uploadRoutes match the requests that can have large files. Their handlers change nothing before they read the body.
-var uploadRoutes = regexp.MustCompile(
+var uploadRoutes = lazyregexp.New(
 	`^(POST /rest/[^/]+(/[^/]+/parameters)?|POST /sync/[^/]+|PUT /rest/[^/]+/[^/]+/parameters/[^/]+|` +
 		`POST /api/v1/(definitions|jobs|jobs/[^/]+/repeat)|PATCH /api/v1/jobs/[^/]+)$`)
 
 // answerExpect answers "Expect: 100-continue" (RFC 9110, section 10.1.1). fasthttp would let the client send the body
 // before a handler can refuse it. So an upload is tried first: its handler runs until it asks for the body.
 // more matches further uploads, and may be nil.
-func answerExpect(handle fasthttp.RequestHandler, more *regexp.Regexp) func(*fasthttp.RequestCtx) int {
+func answerExpect(handle fasthttp.RequestHandler, more *lazyregexp.Regexp) func(*fasthttp.RequestCtx) int {
 	return func(ctx *fasthttp.RequestCtx) int {
 		route := string(ctx.Method()) + " " + string(ctx.URI().PathOriginal())
 		isUpload := uploadRoutes.MatchString(route) || more != nil && more.MatchString(route)

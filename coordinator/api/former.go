@@ -2,7 +2,6 @@ package api
 
 import (
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -10,6 +9,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
+	"consort/shared/lazyregexp"
 )
 
 // Former describes the routes that answer in place of a former service. A proxy maps the address of that service to
@@ -21,7 +21,7 @@ type Former struct {
 	// Check can refuse a request before its caller is authenticated.
 	Check func(*fiber.Ctx) error
 	// Uploads is like uploadRoutes.
-	Uploads *regexp.Regexp
+	Uploads *lazyregexp.Regexp
 
 	origin string // of URL, as browsers send it
 }

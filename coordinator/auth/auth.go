@@ -11,7 +11,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -21,6 +20,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/lazyregexp"
 )
 
 var (
@@ -208,7 +208,7 @@ func (g *Guard) checkBasic(ctx context.Context, user, password, client string, n
 
 // tokenForm matches the tokens that Consort makes, the UUIDs of OPUS, and other long random texts in hexadecimal or
 // base64, also with the line end of their file. A password that matches is still checked, and its guesses are delayed.
-var tokenForm = regexp.MustCompile(`^[\w+/=-]{26,}\s*$`)
+var tokenForm = lazyregexp.New(`^[\w+/=-]{26,}\s*$`)
 
 // AuthenticateDoubtful is Authenticate for a header that may be meant for a proxy. Its wrong passwords have a counter
 // of their own: they limit guessing in the same way, but do not delay other logins.

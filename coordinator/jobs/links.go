@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
 )
@@ -125,9 +125,9 @@ func pathBelow(base string, link *url.URL) string {
 }
 
 var (
-	uwsResultPath = regexp.MustCompile(`^/rest/[^/]+/(\w+)/results/(\w+)(/.+)?/?$`)
-	apiResultPath = regexp.MustCompile(`^/api/v1/jobs/(\w+)/results/(\w+)()/?$`)
-	uwsInputPath  = regexp.MustCompile(`^/rest/[^/]+/(\w+)/parameters/(\w+)(?:\.([0-9]+))?/?$`)
+	uwsResultPath = lazyregexp.New(`^/rest/[^/]+/(\w+)/results/(\w+)(/.+)?/?$`)
+	apiResultPath = lazyregexp.New(`^/api/v1/jobs/(\w+)/results/(\w+)()/?$`)
+	uwsInputPath  = lazyregexp.New(`^/rest/[^/]+/(\w+)/parameters/(\w+)(?:\.([0-9]+))?/?$`)
 )
 
 // referenceAt returns the reference to the file at a path of this server, or "". Logs and provenance have none.
@@ -135,7 +135,7 @@ func referenceAt(path string) string {
 	if m := uwsInputPath.FindStringSubmatch(path); m != nil && ids.ValidJob(m[1]) {
 		return definition.ResultScheme + m[1] + "/" + definition.InputPrefix + m[2] + "/" + cmp.Or(m[3], "1")
 	}
-	for _, pattern := range []*regexp.Regexp{uwsResultPath, apiResultPath} {
+	for _, pattern := range []*lazyregexp.Regexp{uwsResultPath, apiResultPath} {
 		m := pattern.FindStringSubmatch(path)
 		if m != nil && ids.ValidJob(m[1]) && (m[2] == "result" || !definition.IsReservedOutput(m[2])) {
 			return definition.ResultScheme + m[1] + "/" + m[2] + strings.TrimSuffix(m[3], "/")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,11 +15,12 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/uploads"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 )
 
 // uploadReference matches "upload:<id>", and the address of an upload, which is all that a tus client tells its user.
-var uploadReference = regexp.MustCompile(
+var uploadReference = lazyregexp.New(
 	`^(?:` + userapi.UploadScheme + `|https?://[^?#]+` + userapi.APIPrefix + `/uploads/)([0-9a-f]{32})$`)
 
 // Take returns the file of a finished resumable upload of the request's user. It counts for the user already.

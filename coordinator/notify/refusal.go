@@ -3,11 +3,12 @@ package notify
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/wneessen/go-mail"
+
+	"consort/shared/lazyregexp"
 )
 
 var (
@@ -20,7 +21,7 @@ var (
 
 // enhancedStatus matches the status of RFC 3463 after the number of an answer. The library returns this status only if
 // the server announces it, which not all do that send it.
-var enhancedStatus = regexp.MustCompile(`\b5\d\d[ -]"?(5\.\d{1,3}\.\d{1,3})\b`)
+var enhancedStatus = lazyregexp.New(`\b5\d\d[ -]"?(5\.\d{1,3}\.\d{1,3})\b`)
 
 // unknownAddress has the statuses about the recipient's address. Others of 5.1 can be about the sender's address.
 var unknownAddress = []string{"5.1.1", "5.1.2", "5.1.3", "5.1.4", "5.1.6", "5.1.10"}

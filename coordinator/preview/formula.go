@@ -2,10 +2,11 @@ package preview
 
 import (
 	"html"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"consort/shared/lazyregexp"
 )
 
 // Jupyter draws formulas with a script. This file writes usual LaTeX as MathML, which browsers draw themselves.
@@ -14,13 +15,13 @@ import (
 const maxFormula = 2000 // bytes
 
 // codeOrFormula finds formulas, and the places where a dollar is none. "$5 and $6" is no formula.
-var codeOrFormula = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`|" + `\\\$|\$\$.+?\$\$|` +
+var codeOrFormula = lazyregexp.New("(?s)```.*?```|`[^`\n]*`|" + `\\\$|\$\$.+?\$\$|` +
 	`\$[^\s$\x60](?:[^$\n\x60]*[^\s$\x60])?\$|` +
 	`\\begin\{(?:equation|align|eqnarray)\*?\}.+?\\end\{(?:equation|align|eqnarray)\*?\}`)
 
 var (
-	texToken    = regexp.MustCompile(`(?s)\\[a-zA-Z]+|\\.|\d+(?:\.\d+)?|.`)
-	texEquation = regexp.MustCompile(`^\\begin\{equation\*?\}|\\end\{equation\*?\}$`)
+	texToken    = lazyregexp.New(`(?s)\\[a-zA-Z]+|\\.|\d+(?:\.\d+)?|.`)
+	texEquation = lazyregexp.New(`^\\begin\{equation\*?\}|\\end\{equation\*?\}$`)
 )
 
 // pairs returns a table from words that alternate between key and value.
@@ -41,7 +42,7 @@ var (
 		neq ≠ ll ≪ gg ≫ lesssim ≲ gtrsim ≳ in ∈ to → rightarrow → leftarrow ← Rightarrow ⇒ sum ∑ prod ∏ int ∫ oint ∮
 		langle ⟨ rangle ⟩ prime ′ dots … ldots … cdots ⋯ mid ∣ perp ⊥ parallel ∥ { { } } | ‖`)
 	texAccents   = pairs(`hat ^ bar ¯ overline ‾ vec → dot ˙ ddot ¨ tilde ~ mathring ˚`)
-	texFunctions = regexp.MustCompile(`^\\(log|ln|lg|exp|(arc)?(sin|cos|tan)h?|min|max|lim|det)$`)
+	texFunctions = lazyregexp.New(`^\\(log|ln|lg|exp|(arc)?(sin|cos|tan)h?|min|max|lim|det)$`)
 )
 
 // isFormula reports whether a text is one formula that can be drawn.

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"html"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/extension"
 	markdownhtml "github.com/yuin/goldmark/renderer/html"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/markdown"
 	"consort/shared/notebook"
 	"consort/shared/terminal"
@@ -112,7 +112,7 @@ func (w *notebookWriter) writeSource(cell notebook.Cell) {
 
 // pythonToken has a group for each of tokenClasses. A string needs no end, because each search for one would begin again.
 var (
-	pythonToken = regexp.MustCompile(`(#.*)|("""(?s:.*?)(?:"""|$)|'''(?s:.*?)(?:'''|$)|` +
+	pythonToken = lazyregexp.New(`(#.*)|("""(?s:.*?)(?:"""|$)|'''(?s:.*?)(?:'''|$)|` +
 		`"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?)|` +
 		`\b(and|as|assert|async|await|break|class|continue|def|del|elif|else|except|finally|for|from|global|if|import|` +
 		`in|is|lambda|nonlocal|not|or|pass|raise|return|try|while|with|yield|None|True|False)\b|` +
@@ -140,7 +140,7 @@ func (w *notebookWriter) writeCode(source string) {
 const maxPrinted = 256 << 10
 
 // redrawn finds what a progress bar has overwritten.
-var redrawn = regexp.MustCompile(`(?m)^.*\r+(.)`)
+var redrawn = lazyregexp.New(`(?m)^.*\r+(.)`)
 
 func (w *notebookWriter) writePlain(class, text string) {
 	if len(text) > 2*maxPrinted {
@@ -151,7 +151,7 @@ func (w *notebookWriter) writePlain(class, text string) {
 	fmt.Fprintf(w, `<pre class="%s">%s</pre>`, class, html.EscapeString(redrawn.ReplaceAllString(text, "$1")))
 }
 
-var scripts = regexp.MustCompile(`(?i)<script[\s>]`)
+var scripts = lazyregexp.New(`(?i)<script[\s>]`)
 
 // writeOutput writes the richest form of an output that needs no script.
 func (w *notebookWriter) writeOutput(o notebook.Output) {
@@ -198,7 +198,7 @@ func pictureURL(forms notebook.Forms) string {
 }
 
 // placeholder stands for a formula or a picture while the Markdown around it is converted.
-var placeholder = regexp.MustCompile(`\x{E000}\d+\x{E001}|"attachment:[^"]*"`)
+var placeholder = lazyregexp.New(`\x{E000}\d+\x{E001}|"attachment:[^"]*"`)
 
 func (w *notebookWriter) writeMarkdown(source string, attachments map[string]notebook.Forms) {
 	// The search for the end of an environment can begin again at each start.

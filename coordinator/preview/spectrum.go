@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/shared/fits"
+	"consort/shared/lazyregexp"
 	"consort/shared/meter"
 	"consort/shared/table"
 )
@@ -152,16 +152,16 @@ func withUnit(name, unit string) string {
 
 // The names of the columns of spectra, in lower case. A unit can follow, as in "wavelength_nm" or "flux (Jy)".
 var (
-	spectralName = regexp.MustCompile(`^(wave(length|number)?|wl|lambda|loglam|freq(uency)?|nu|energy|e_ref|` +
+	spectralName = lazyregexp.New(`^(wave(length|number)?|wl|lambda|loglam|freq(uency)?|nu|energy|e_ref|` +
 		`vel(ocity)?|channel|spectral_axis)($|[_ (\[/])`)
-	fluxName = regexp.MustCompile(
+	fluxName = lazyregexp.New(
 		`^(flux|flam|fnu|f_lambda|f_nu|dnde|e2dnde|counts|rate|intensity|radiance|spec(trum)?|tb|t_b)($|[_ (\[/])`)
-	errorName = regexp.MustCompile(`(^|_)(err(or)?|sigma|unc(ertainty)?)$`)
+	errorName = lazyregexp.New(`(^|_)(err(or)?|sigma|unc(ertainty)?)$`)
 )
 
 // spectrumColumns returns the numbers of the columns of a spectrum; -1 for those that the table lacks.
 func spectrumColumns(columns []table.Column) (x, y, errors int) {
-	find := func(name *regexp.Regexp, ucds ...string) int {
+	find := func(name *lazyregexp.Regexp, ucds ...string) int {
 		return slices.IndexFunc(columns, func(c table.Column) bool {
 			word, _, _ := strings.Cut(strings.ToLower(c.UCD), ";")
 			lower := strings.ToLower(c.Name)

@@ -5,10 +5,10 @@ import (
 	"encoding/base64"
 	"encoding/xml"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 	"consort/shared/xmltext"
 )
@@ -40,12 +40,12 @@ var svgElements = map[string]bool{
 
 var (
 	// costlyStyle finds filters, and what can hide them: escapes, and rules such as @import.
-	costlyStyle = regexp.MustCompile(`(?i)\\|@|\bfilter\s*:\s*[^n\s]`)
-	styleURL    = regexp.MustCompile(`(?i)url\(\s*["']?\s*(#?)([^"')]*)`)
-	dashes      = regexp.MustCompile(`(?i)stroke-dasharray\s*:([^;}]*)`)
+	costlyStyle = lazyregexp.New(`(?i)\\|@|\bfilter\s*:\s*[^n\s]`)
+	styleURL    = lazyregexp.New(`(?i)url\(\s*["']?\s*(#?)([^"')]*)`)
+	dashes      = lazyregexp.New(`(?i)stroke-dasharray\s*:([^;}]*)`)
 
 	// longLine finds what makes a line long in comparison with its dashes: coordinates from 100,000 on, and scaling.
-	longLine = regexp.MustCompile(`(?s)(^|[;{\s])(d|points|[cr]?[xy][12]?|r|width|height)\s*:` +
+	longLine = lazyregexp.New(`(?s)(^|[;{\s])(d|points|[cr]?[xy][12]?|r|width|height)\s*:` +
 		`(.*[^.\d])?(\d{6}|[.\d]+[eE]\+?\d)|non-scaling-stroke`)
 )
 

@@ -6,11 +6,11 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"consort/coordinator/auth"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/prov"
 )
 
@@ -131,7 +131,7 @@ func parseJobURL(text string) (prov.QName, bool) {
 	return prov.JobID(parts[n-1]), true
 }
 
-var definitionName = regexp.MustCompile(
+var definitionName = lazyregexp.New(
 	`^([a-z0-9-]+)\.v([0-9]+(?:\.[0-9]+){0,2}(?:-draft[0-9]+)?)(?:\.(?:[ugpcs]|ud|gd)\..+)?$`)
 
 // nodeOf returns the node that a qualified name belongs to.
@@ -170,7 +170,7 @@ func parseRetraction(local string) (string, bool) {
 	return m[1], true
 }
 
-var retractionName = regexp.MustCompile(`^retract\.[0-9]+\.(.+)$`)
+var retractionName = lazyregexp.New(`^retract\.[0-9]+\.(.+)$`)
 
 // nodeOfEntity is nodeOf for the local name of an entity. Copies at sites and provenance documents belong to their
 // job.

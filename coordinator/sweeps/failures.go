@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"slices"
 
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -17,7 +17,7 @@ import (
 const maxFailures = 50
 
 // particular matches what differs between the messages of one cause: quoted texts, and words with digits.
-var particular = regexp.MustCompile(`'[^']*'|"[^"]*"|[\w./+-]*[0-9][\w./+-]*`)
+var particular = lazyregexp.New(`'[^']*'|"[^"]*"|[\w./+-]*[0-9][\w./+-]*`)
 
 func failureID(class, reason string) string {
 	sum := sha256.Sum256([]byte(class + "\n" + particular.ReplaceAllString(reason, "#")))

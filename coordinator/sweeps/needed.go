@@ -3,13 +3,13 @@ package sweeps
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 	"sync"
 
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 )
 
 // needs has the sources of the sweeps whose rows wait for jobs, so that their plans are read only once.
@@ -72,4 +72,4 @@ func (p *plan) sources() map[string]bool {
 }
 
 // anyID matches the ids of jobs and sweeps.
-var anyID = regexp.MustCompile(fmt.Sprintf(`\b[a-z0-9]{%d}\b`, ids.JobLen))
+var anyID = lazyregexp.New(fmt.Sprintf(`\b[a-z0-9]{%d}\b`, ids.JobLen))

@@ -3,13 +3,13 @@ package sweeps
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/coordinator/command"
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 	"consort/shared/returned"
 	"consort/shared/sweep"
 	"consort/shared/usertext"
@@ -19,7 +19,7 @@ import (
 
 const maxConditions = 20
 
-var conditionPattern = regexp.MustCompile(`^([^<>=!]+)(<=|>=|!=|==|[<>=])(.*)$`)
+var conditionPattern = lazyregexp.New(`^([^<>=!]+)(<=|>=|!=|==|[<>=])(.*)$`)
 
 // Select returns the rows for which all conditions are true, in their order. A condition is NAME=VALUE, NAME<VALUE or
 // NAME>VALUE, also with <=, >= and !=. NAME is a column, or row, phase, reason, failure, job, site or core_seconds.

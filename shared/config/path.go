@@ -6,11 +6,12 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
-var variablePattern = regexp.MustCompile(`\$[A-Za-z_][A-Za-z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}`)
+var variablePattern = lazyregexp.New(`\$[A-Za-z_][A-Za-z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}`)
 
 // NeedsShell returns the first part of a text that a shell would expand: a "~" at its start, or a variable. It returns
 // "" if there is none.

@@ -2,10 +2,10 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
@@ -27,7 +27,7 @@ var sizeUnits = []struct {
 	{"TiB", TiB}, {"TB", 1e12}, {"GiB", GiB}, {"GB", 1e9}, {"MiB", MiB}, {"MB", 1e6}, {"KiB", KiB}, {"kB", 1e3}, {"B", 1},
 }
 
-var sizePattern = regexp.MustCompile(`(?i)^` + amountPattern + ` ?(?:([kmgtp])(i?b?)|b|bytes?)$`)
+var sizePattern = lazyregexp.New(`(?i)^` + amountPattern + ` ?(?:([kmgtp])(i?b?)|b|bytes?)$`)
 
 // ParseSize parses a number with a unit, such as "1.5 GiB". Units are B, kB, MB, GB, TB, PB (powers of 1000) and KiB,
 // MiB, GiB, TiB, PiB (powers of 1024). K, M, G, T and P alone are powers of 1024, as in Slurm. Fractions of a byte are

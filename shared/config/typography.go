@@ -3,14 +3,14 @@ package config
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
-var namedByte = regexp.MustCompile(`U\+00[89A-F][0-9A-F]( '.')?`)
+var namedByte = lazyregexp.New(`U\+00[89A-F][0-9A-F]( '.')?`)
 
 // explainSyntax improves a message of the parser, which names only the first byte of a character. rest is the text from
 // the error on.
@@ -29,7 +29,7 @@ func explainSyntax(message string, rest []byte) string {
 }
 
 // latexPattern matches common commands of LaTeX whose first letter is also an escape of TOML.
-var latexPattern = regexp.MustCompile(`(?:^|[^\\])(?:\\\\)*(\\(?:` +
+var latexPattern = lazyregexp.New(`(?:^|[^\\])(?:\\\\)*(\\(?:` +
 	`theta|tau|times|text[a-z]*|tilde|tan|nu|nabla|neq|beta|bar|bf|begin|bullet|boldsymbol|frac|rho|rm|rangle|` +
 	`right[a-z]*|eta|epsilon|ell|equiv|emph|exp|end))(?:[^A-Za-z]|$)`)
 

@@ -3,12 +3,12 @@ package definition
 import (
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 	"consort/shared/value"
 )
@@ -278,7 +278,7 @@ const ResultScheme = "consort:"
 // InputPrefix marks the name in a reference as that of an input: "consort:<job>/input:<name>".
 const InputPrefix = "input:"
 
-var resultPattern = regexp.MustCompile(
+var resultPattern = lazyregexp.New(
 	`^` + ResultScheme + `([a-z0-9]+)/((?:` + InputPrefix + `)?[A-Za-z][A-Za-z0-9_]{0,63})(?:/(.+))?$`)
 
 // ParseReference parses the text that a user gave for an input: "consort:<job>/<result or input>", or an http, https,

@@ -2,9 +2,9 @@ package definition
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
@@ -18,7 +18,7 @@ const maxCount = 100_000
 // "2..*" or "*" (any number, including none).
 type Multiplicity struct{ Min, Max int }
 
-var multiplicityPattern = regexp.MustCompile(`^(?:\*|([0-9]{1,6})(?:\.\.([0-9]{1,6}|\*))?)$`)
+var multiplicityPattern = lazyregexp.New(`^(?:\*|([0-9]{1,6})(?:\.\.([0-9]{1,6}|\*))?)$`)
 
 // ParseMultiplicity parses the text form of a multiplicity.
 func ParseMultiplicity(s string) (Multiplicity, error) {

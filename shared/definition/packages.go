@@ -2,11 +2,11 @@ package definition
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/userkey"
 )
@@ -75,7 +75,7 @@ func (l *lint) readLock(d *Definition, files map[string]File) error {
 }
 
 // ownInterpreter matches commands that would not use the Python or R of the environment.
-var ownInterpreter = regexp.MustCompile(`^/\S*/(python[\d.]*|Rscript)\b|\b(uv|pipx) run\b`)
+var ownInterpreter = lazyregexp.New(`^/\S*/(python[\d.]*|Rscript)\b|\b(uv|pipx) run\b`)
 
 func (l *lint) warnOfInterpreter(d *Definition) {
 	start := d.Run.Interpreter

@@ -5,6 +5,8 @@ import (
 	"regexp/syntax"
 	"strings"
 	"sync"
+
+	"consort/shared/lazyregexp"
 )
 
 // PatternCost is what the parsing of a regular expression needs at most.
@@ -15,8 +17,8 @@ type PatternCost struct {
 }
 
 var (
-	ignoresCase = regexp.MustCompile(`\(\?[msU]*i`)
-	wideRange   = regexp.MustCompile(`-(\\x\{|[^\x00-\x{7ff}])`)
+	ignoresCase = lazyregexp.New(`\(\?[msU]*i`)
+	wideRange   = lazyregexp.New(`-(\\x\{|[^\x00-\x{7ff}])`)
 )
 
 // CostOfPattern returns the cost of a regular expression without parsing it.

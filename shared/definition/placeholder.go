@@ -2,10 +2,10 @@ package definition
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
@@ -27,7 +27,7 @@ type part struct {
 	text string // the literal text, or the name in the placeholder
 }
 
-var placeholderPattern = regexp.MustCompile(
+var placeholderPattern = lazyregexp.New(
 	`^\{(?:(param|input)\.([A-Za-z][A-Za-z0-9_]*)|resource\.([a-z]+)|(script)|job\.(id|label|run_limit))\}`)
 
 // parseParts splits a text at its placeholders. "{{" is a literal brace. A brace that is not followed by a letter is

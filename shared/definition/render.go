@@ -2,10 +2,11 @@ package definition
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"consort/shared/lazyregexp"
 )
 
 // MaxConfig is the maximum size of a configuration file, in bytes.
@@ -84,7 +85,7 @@ func (d *Definition) renderPart(style Style, ctx ArgvContext, p part) (string, e
 
 var (
 	yamlInfinity = strings.NewReplacer("+Inf", ".inf", "-Inf", "-.inf")
-	smallWhole   = regexp.MustCompile(`^-?[0-9]{1,6}$`)
+	smallWhole   = lazyregexp.New(`^-?[0-9]{1,6}$`)
 )
 
 // spellReals returns the numbers of a value so that readers of the style take them for real numbers.

@@ -1,9 +1,10 @@
 package definition
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // SweepScheme is the prefix of references to a result of all rows of a sweep.
@@ -15,7 +16,7 @@ const EachScheme = "each:"
 // PartialSuffix follows the result in a reference to a sweep if rows may be missing.
 const PartialSuffix = ":partial"
 
-var sweepPattern = regexp.MustCompile(
+var sweepPattern = lazyregexp.New(
 	`^` + SweepScheme + `([^/]{1,300})/([A-Za-z][A-Za-z0-9_]{0,63})(` + PartialSuffix + `)?(/.+)?$`)
 
 // SweepResult is the reference "sweep:<sweep>/<result>[:partial][/<path>]", or "sweep:<sweep>[:partial]" for the

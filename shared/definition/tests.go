@@ -3,13 +3,13 @@ package definition
 import (
 	"fmt"
 	"math/big"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 )
 
 // Limits of the tests of a definition. All jobs of its tests must fit into one command of the log.
@@ -243,7 +243,7 @@ func (l *lint) addExpected(path string, d *Definition, t *Test, expect map[strin
 }
 
 // decimalPattern limits the exponent, because all digits of a number are computed.
-var decimalPattern = regexp.MustCompile(`^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?0*[0-9]{1,3})?$`)
+var decimalPattern = lazyregexp.New(`^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?0*[0-9]{1,3})?$`)
 
 // exactNumber reads a number with all its digits, so that 1.1 is within 1 ± 0.1. It returns nil for other texts.
 func exactNumber(text string) *big.Rat {

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/units"
 	"consort/shared/usertext"
 	"consort/shared/value"
@@ -145,7 +145,7 @@ func (p *Parameter) checkStored(s string) (string, error) {
 
 const storedNumber = `-?(0|[1-9][0-9]*)(\.[0-9]+)?(e[+-][0-9]+)?`
 
-var storedNumbers = regexp.MustCompile(`^` + storedNumber + `( ` + storedNumber + `)*$`)
+var storedNumbers = lazyregexp.New(`^` + storedNumber + `( ` + storedNumber + `)*$`)
 
 func (p *Parameter) checkStoredText(s string) error {
 	if err := checkText(p.Type, s); err != nil {
@@ -251,7 +251,7 @@ func (p *Parameter) isArray() bool {
 	return p.ArraySize != "" && p.ArraySize != "1" && !p.Type.Textual()
 }
 
-var arraySizePattern = regexp.MustCompile(`^([1-9][0-9]{0,4}x)*([1-9][0-9]{0,4}|([1-9][0-9]{0,4})?\*)$`)
+var arraySizePattern = lazyregexp.New(`^([1-9][0-9]{0,4}x)*([1-9][0-9]{0,4}|([1-9][0-9]{0,4})?\*)$`)
 
 // arrayLength returns the number of elements for a VOTable arraysize. If the number is not fixed, n is the maximum, or
 // 0 if there is none.

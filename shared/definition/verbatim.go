@@ -1,10 +1,10 @@
 package definition
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 	"consort/shared/value"
 )
@@ -12,8 +12,8 @@ import (
 // This file has the key "verbatim": the code gets a number or boolean as it was sent.
 
 var (
-	plainNumber  = regexp.MustCompile(`^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eEdD][+-]?[0-9]+)?$`)
-	plainBoolean = regexp.MustCompile(`^[A-Za-z01.]+$`)
+	plainNumber  = lazyregexp.New(`^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eEdD][+-]?[0-9]+)?$`)
+	plainBoolean = lazyregexp.New(`^[A-Za-z01.]+$`)
 )
 
 // asSent returns the text that gave a checked value v. It returns v for spellings that only Consort reads, such as

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/units"
 	"consort/shared/usertext"
 	"consort/shared/value"
@@ -67,7 +67,7 @@ func (p *Parameter) isSouthern(v string) bool {
 	return err == nil
 }
 
-var offsetPattern = regexp.MustCompile(`:[0-9]{2}.*[+-][0-9]`)
+var offsetPattern = lazyregexp.New(`:[0-9]{2}.*[+-][0-9]`)
 
 // wouldBeMisread reports whether a text with an xtype has what codes read wrongly: characters from papers, blanks at
 // its ends, or the offset of a time zone.

@@ -1,14 +1,15 @@
 package ids
 
 import (
-	"regexp"
 	"strconv"
+
+	"consort/shared/lazyregexp"
 )
 
 // NewestDraft is written instead of a version to name the newest draft of a definition: fold@draft.
 const NewestDraft = "draft"
 
-var draftPattern = regexp.MustCompile(`^(.*)-draft([1-9][0-9]{0,8})$`)
+var draftPattern = lazyregexp.New(`^(.*)-draft([1-9][0-9]{0,8})$`)
 
 // DraftVersion returns the version under which a draft is stored, such as "1.2.0-draft3". version is the one in its
 // definition.toml. The drafts of a definition are numbered from 1.

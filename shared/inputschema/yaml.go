@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 
 	"go.yaml.in/yaml/v3"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/meter"
 	"consort/shared/usertext"
 )
@@ -57,7 +57,7 @@ func decodeYAML(text io.Reader) (*yaml.Node, error) {
 	}
 }
 
-var yamlPlace = regexp.MustCompile(`^(?:yaml: (?:line (\d+): )?)?`)
+var yamlPlace = lazyregexp.New(`^(?:yaml: (?:line (\d+): )?)?`)
 
 func parseYAML(hold *meter.Hold, text []byte) (*yaml.Node, *Mistake) {
 	if memory := meter.YAMLMemory(text); memory > maxTree || hold.Add(memory) != nil {

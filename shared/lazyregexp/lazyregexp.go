@@ -1,5 +1,5 @@
-// Package lazyregexp compiles a regular expression at its first use. It is for package variables with costly patterns,
-// such as those with {1,200} or \pL, which would slow down each start of a program.
+// Package lazyregexp compiles a regular expression at its first use. It is for package variables, which would
+// otherwise be compiled at each start of a program.
 package lazyregexp
 
 import (
@@ -33,6 +33,21 @@ func (r *Regexp) Match(b []byte) bool {
 // MatchString calls [regexp.Regexp.MatchString].
 func (r *Regexp) MatchString(s string) bool {
 	return r.compiled().MatchString(s)
+}
+
+// Find calls [regexp.Regexp.Find].
+func (r *Regexp) Find(b []byte) []byte {
+	return r.compiled().Find(b)
+}
+
+// FindIndex calls [regexp.Regexp.FindIndex].
+func (r *Regexp) FindIndex(b []byte) []int {
+	return r.compiled().FindIndex(b)
+}
+
+// FindAll calls [regexp.Regexp.FindAll].
+func (r *Regexp) FindAll(b []byte, n int) [][]byte {
+	return r.compiled().FindAll(b, n)
 }
 
 // FindString calls [regexp.Regexp.FindString].
@@ -78,6 +93,11 @@ func (r *Regexp) FindAllStringSubmatch(s string, n int) [][]string {
 // FindAllStringSubmatchIndex calls [regexp.Regexp.FindAllStringSubmatchIndex].
 func (r *Regexp) FindAllStringSubmatchIndex(s string, n int) [][]int {
 	return r.compiled().FindAllStringSubmatchIndex(s, n)
+}
+
+// ReplaceAllLiteral calls [regexp.Regexp.ReplaceAllLiteral].
+func (r *Regexp) ReplaceAllLiteral(b, replacement []byte) []byte {
+	return r.compiled().ReplaceAllLiteral(b, replacement)
 }
 
 // ReplaceAllString calls [regexp.Regexp.ReplaceAllString].

@@ -2,7 +2,6 @@ package opus
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -54,16 +53,16 @@ func (m *importer) checkScript(script string) {
 const variableName = `[A-Za-z_][A-Za-z0-9_]*`
 
 var (
-	word          = regexp.MustCompile(`\b` + variableName)
+	word          = lazyregexp.New(`\b` + variableName)
 	callsJobEvent = lazyregexp.New(`(?m)(^|[;&|(])\s*(job_event|copy_results)(\s+[^\s(=]|\s*$|\s*;)`)
 	usesHome      = lazyregexp.New(`(^|[\s=:])~/|\$\{?HOME\}?"?/`)
 	readsJobData  = lazyregexp.New(`\$\{?jd\}?"?/(parameters\.sh|\S*_vot\.xml|std(out|err)\.log)`)
 	evaluates     = lazyregexp.New(`\b(eval|let|(ba)?sh +-c) .*|\(\(.*?\)\)|\[\[.* -(eq|ne|lt|le|gt|ge) .*`)
 
-	reads      = regexp.MustCompile(`\$(?:\{[#!]?)?(` + variableName + `)`)
-	arithmetic = regexp.MustCompile(`\$\(\([^;\n]*?\)\)`)
+	reads      = lazyregexp.New(`\$(?:\{[#!]?)?(` + variableName + `)`)
+	arithmetic = lazyregexp.New(`\$\(\([^;\n]*?\)\)`)
 	// sets matches text whose words are taken for variables that get a value.
-	sets = regexp.MustCompile(`(?m)(?:^|[\s;&|(){"])` + variableName + `(?:\[[^\]\n]*\])?\+?=` + // name=, name[1]+=
+	sets = lazyregexp.New(`(?m)(?:^|[\s;&|(){"])` + variableName + `(?:\[[^\]\n]*\])?\+?=` + // name=, name[1]+=
 		`|\$\{` + variableName + `:?=` + `|\(\( *` + variableName + ` *=` +
 		`|\b(?:for|select|printf +-v) +` + variableName +
 		`|\b(?:read|readarray|mapfile|getopts|local|declare|typeset) [^;&|<$\n]*`)

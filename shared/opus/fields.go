@@ -3,15 +3,15 @@ package opus
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // shellNames are variables that change what bash does, or whose values it evaluates. Users must not set them.
-var shellNames = regexp.MustCompile(`^((CD|PYTHON|MODULE)?PATH|IFS|HOME|TMPDIR|ENV|PS4|S?RANDOM|SECONDS|OPTIND|` +
+var shellNames = lazyregexp.New(`^((CD|PYTHON|MODULE)?PATH|IFS|HOME|TMPDIR|ENV|PS4|S?RANDOM|SECONDS|OPTIND|` +
 	`HISTCMD|E?UID|PPID|SHELLOPTS|GLOBIGNORE|(BASH|LD_|LC_|CONSORT_|_opus_).*)$`)
 
 // addFields adds parameters, inputs and outputs. In OPUS, an input or a result can also be a parameter.
@@ -155,9 +155,9 @@ func (m *importer) addOutput(g group) {
 
 var (
 	// The shell of OPUS replaces variables and alternatives in the file name of a result.
-	expanded     = regexp.MustCompile(`\$\{\w+\}|\$\w+`)
-	alternatives = regexp.MustCompile(`\{[^{}]*,[^{}]*\}`)
-	stars        = regexp.MustCompile(`\*+`)
+	expanded     = lazyregexp.New(`\$\{\w+\}|\$\w+`)
+	alternatives = lazyregexp.New(`\{[^{}]*,[^{}]*\}`)
+	stars        = lazyregexp.New(`\*+`)
 )
 
 // setFile gives an output its file and its variable. It reports whether several files can match.

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	typed "consort/shared/value"
 )
 
@@ -217,7 +217,7 @@ func writeOldNames(out *strings.Builder, key string, tables []*table) {
 	}
 }
 
-var keyPattern = regexp.MustCompile(`^(?:(parameter|input|output|people)\[(\d+)\]\.)?(\w+)`)
+var keyPattern = lazyregexp.New(`^(?:(parameter|input|output|people)\[(\d+)\]\.)?(\w+)`)
 
 // Keys that an import may leave out. Errors in other keys remain for the author.
 var (

@@ -2,13 +2,13 @@ package opus
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 )
 
-var memoryPattern = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) ?(?:([KMGT])I?B?)?$`)
+var memoryPattern = lazyregexp.New(`^([0-9]+(?:\.[0-9]+)?) ?(?:([KMGT])I?B?)?$`)
 
 // ParseMemory reads memory as OPUS gives it to Slurm: "1gb", "500mb", "4G". Units are powers of 1024. A number without
 // a unit is in MiB.

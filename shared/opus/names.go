@@ -2,17 +2,17 @@ package opus
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 )
 
 var (
-	notInName  = regexp.MustCompile(`[^a-z0-9]+`)
-	notInField = regexp.MustCompile(`[^A-Za-z0-9_]`)
-	isVariable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`).MatchString
+	notInName  = lazyregexp.New(`[^a-z0-9]+`)
+	notInField = lazyregexp.New(`[^A-Za-z0-9_]`)
+	isVariable = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`).MatchString
 )
 
 // DefinitionName returns a valid name of a definition for the name of a code in OPUS. Two codes can get the same.

@@ -3,12 +3,13 @@ package prov
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 	"unique"
+
+	"consort/shared/lazyregexp"
 )
 
 // Attr is one attribute of a statement. Several attributes may have the same name.
@@ -42,7 +43,7 @@ func (v Value) kindOrZero() valueKind {
 }
 
 // langTag matches LANGTAG of PROV-N without its '@'.
-var langTag = regexp.MustCompile(`^[a-zA-Z]+(-[a-zA-Z0-9]+)*$`)
+var langTag = lazyregexp.New(`^[a-zA-Z]+(-[a-zA-Z0-9]+)*$`)
 
 // String makes a plain string. Bytes that are not UTF-8 become U+FFFD, because no serialisation can contain them.
 func String(s string) Value { return Value{text: validUTF8(s), kind: kindString} }

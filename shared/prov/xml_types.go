@@ -1,32 +1,33 @@
 package prov
 
 import (
-	"regexp"
 	"strconv"
+
+	"consort/shared/lazyregexp"
 )
 
 // xsdPatterns are the forms of texts of the datatypes of XML Schema (part 2, section 3) that PROV-XML marks with
 // xsi:type, because validators check them. They may be narrower than the standard: a text that does not match only
 // loses its xsi:type.
-var xsdPatterns = map[string]*regexp.Regexp{
-	"boolean":            regexp.MustCompile(`^(true|false|0|1)$`),
-	"decimal":            regexp.MustCompile(`^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)$`),
+var xsdPatterns = map[string]*lazyregexp.Regexp{
+	"boolean":            lazyregexp.New(`^(true|false|0|1)$`),
+	"decimal":            lazyregexp.New(`^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)$`),
 	"float":              floatPattern,
 	"double":             floatPattern,
-	"integer":            regexp.MustCompile(`^[+-]?[0-9]+$`),
-	"nonNegativeInteger": regexp.MustCompile(`^[+]?[0-9]+$`),
-	"positiveInteger":    regexp.MustCompile(`^[+]?0*[1-9][0-9]*$`),
-	"nonPositiveInteger": regexp.MustCompile(`^(-[0-9]+|0+)$`),
-	"negativeInteger":    regexp.MustCompile(`^-0*[1-9][0-9]*$`),
-	"dateTime": regexp.MustCompile(`^[0-9]{4}-[0-9]{2}-[0-9]{2}` +
+	"integer":            lazyregexp.New(`^[+-]?[0-9]+$`),
+	"nonNegativeInteger": lazyregexp.New(`^[+]?[0-9]+$`),
+	"positiveInteger":    lazyregexp.New(`^[+]?0*[1-9][0-9]*$`),
+	"nonPositiveInteger": lazyregexp.New(`^(-[0-9]+|0+)$`),
+	"negativeInteger":    lazyregexp.New(`^-0*[1-9][0-9]*$`),
+	"dateTime": lazyregexp.New(`^[0-9]{4}-[0-9]{2}-[0-9]{2}` +
 		`T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?(Z|[+-](0[0-9]|1[0-3]):[0-5][0-9])?$`),
-	"anyURI": regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:(//[A-Za-z0-9.-]+(:[0-9]{1,5})?(/` + uriPart + `)?|` +
+	"anyURI": lazyregexp.New(`^[A-Za-z][A-Za-z0-9+.-]*:(//[A-Za-z0-9.-]+(:[0-9]{1,5})?(/` + uriPart + `)?|` +
 		`(/?` + uriChar + uriPart + `)?)(\?` + uriPart + `)?(#` + uriPart + `)?$`),
-	"token":            regexp.MustCompile(`^([^\t\n\r ]+( [^\t\n\r ]+)*)?$`),
-	"normalizedString": regexp.MustCompile(`^[^\t\n\r]*$`),
+	"token":            lazyregexp.New(`^([^\t\n\r ]+( [^\t\n\r ]+)*)?$`),
+	"normalizedString": lazyregexp.New(`^[^\t\n\r]*$`),
 }
 
-var floatPattern = regexp.MustCompile(`^([+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][+-]?[0-9]+)?|-?INF|NaN)$`)
+var floatPattern = lazyregexp.New(`^([+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([eE][+-]?[0-9]+)?|-?INF|NaN)$`)
 
 const (
 	// uriChar is pchar of RFC 3986 without percent-encoding, uriPart a path with it.

@@ -5,18 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 var (
-	startsList = regexp.MustCompile(`^\[\s*[-\d"{\[\]]`)
+	startsList = lazyregexp.New(`^\[\s*[-\d"{\[\]]`)
 
 	// objectAfterRemarks matches JSON with comments before it, which would otherwise be read as a table.
-	objectAfterRemarks = regexp.MustCompile(`^(?:(?://|#).*\n\s*|/\*(?s:.*?)\*/\s*)+\[?\s*\{`)
+	objectAfterRemarks = lazyregexp.New(`^(?:(?://|#).*\n\s*|/\*(?s:.*?)\*/\s*)+\[?\s*\{`)
 
 	// notFinite matches strings, and what Python and C write outside of them for numbers that JSON lacks.
-	notFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|[-+]?\b(?i:nan|infinity|inf)\b`)
+	notFinite = lazyregexp.New(`"(?:[^"\\]|\\.)*"|[-+]?\b(?i:nan|infinity|inf)\b`)
 )
 
 // notFiniteMark begins the strings that represent such numbers.

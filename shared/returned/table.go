@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/meter"
 	"consort/shared/table"
 	"consort/shared/usertext"
@@ -19,7 +19,7 @@ import (
 var (
 	errNames = errors.New("a table needs one line with column names, followed by one line with values")
 
-	decimalComma = regexp.MustCompile(`^[-+]?\d*,\d+([eE][-+]?\d+)?$`)
+	decimalComma = lazyregexp.New(`^[-+]?\d*,\d+([eE][-+]?\d+)?$`)
 )
 
 func parseTable(d *definition.Definition, data []byte, hold *meter.Hold) (*Set, error) {
@@ -114,8 +114,8 @@ func isPadded(cell string) bool {
 }
 
 var (
-	jsonNumber  = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$`)
-	otherNumber = regexp.MustCompile(`(?i)^[-+]?((\d+\.?\d*|\.\d+)([ed][-+]?\d+)?|inf|infinity)$`)
+	jsonNumber  = lazyregexp.New(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$`)
+	otherNumber = lazyregexp.New(`(?i)^[-+]?((\d+\.?\d*|\.\d+)([ed][-+]?\d+)?|inf|infinity)$`)
 )
 
 // ParseNumber returns a number as a Value has it: as it is written, if JSON allows that. Anything else is Text.

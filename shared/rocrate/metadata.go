@@ -8,12 +8,12 @@ import (
 	"io"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/prov"
 	"consort/shared/study"
 )
@@ -278,7 +278,7 @@ func (p *plan) resultIDs() []string {
 }
 
 // spdxID matches one licence of the SPDX list, but no expression with several.
-var spdxID = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
+var spdxID = lazyregexp.New(`^[A-Za-z0-9.-]+$`)
 
 // licenceURL returns the address of a licence's text, or "".
 func licenceURL(licence string) string {

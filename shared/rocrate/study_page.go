@@ -5,6 +5,7 @@ import (
 	"html"
 	"io"
 	"strings"
+	"sync"
 	"text/template"
 
 	"consort/shared/definition"
@@ -15,9 +16,11 @@ import (
 var pageText string
 
 // The page escapes each text itself, because the output of html/template may change with the version of Go.
-var pageTemplate = template.Must(template.New("").Funcs(template.FuncMap{
-	"text": html.EscapeString, "licenceURL": licenceURL, "orcidURL": study.ORCIDURL,
-}).Parse(pageText))
+var pageTemplate = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(template.FuncMap{
+		"text": html.EscapeString, "licenceURL": licenceURL, "orcidURL": study.ORCIDURL,
+	}).Parse(pageText))
+})
 
 // pageFiles is a list of files. Those that the crate lacks are only counted.
 type pageFiles struct {
@@ -98,7 +101,7 @@ func (w *StudyWriter) writePage(to io.Writer) error {
 	for i := range w.Codes {
 		codes = append(codes, w.pageCode(i, &w.contents))
 	}
-	return pageTemplate.Execute(to, map[string]any{
+	return pageTemplate().Execute(to, map[string]any{
 		"Title": w.title(), "Licences": w.Licences(), "Study": w.Study,
 		"Figures": w.figures, "Diagram": diagram, "Steps": steps, "Codes": codes,
 	})

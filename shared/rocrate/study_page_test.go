@@ -99,7 +99,7 @@ func TestFigures(t *testing.T) {
 		w.show(w.start)
 
 		var page strings.Builder
-		must(0, pageTemplate.ExecuteTemplate(&page, "figure", w.pageFigure))
+		must(0, pageTemplate().ExecuteTemplate(&page, "figure", w.pageFigure))
 		wantInOrder(t, page.String(), c.want)
 	}
 }

@@ -63,7 +63,7 @@ func wholeName(name string) string {
 	return cmp.Or(synonyms[name], name)
 }
 
-var timeForm = regexp.MustCompile(`^(\d{1,4}-)?\d{1,7}(:\d{1,7}){0,2}$`)
+var timeForm = lazyregexp.New(`^(\d{1,4}-)?\d{1,7}(:\d{1,7}){0,2}$`)
 
 // Seconds reads the value of --time. It returns 0 for no limit, and for a wrong text.
 func Seconds(text string) (seconds int64) {
@@ -81,7 +81,7 @@ func Seconds(text string) (seconds int64) {
 	return (seconds + 59) / 60 * 60 // as Slurm does
 }
 
-var memoryForm = regexp.MustCompile(`^(\d{1,9})(?:([KMGT])I?B?)?$`)
+var memoryForm = lazyregexp.New(`^(\d{1,9})(?:([KMGT])I?B?)?$`)
 
 // MiB reads the value of --mem. It returns 0 for all memory of a node, and for a wrong text.
 func MiB(text string) int64 {
@@ -93,7 +93,7 @@ func MiB(text string) int64 {
 	return (n<<(10*strings.Index("KMGT", cmp.Or(m[2], "M"))) + 1023) >> 10
 }
 
-var inFileName = regexp.MustCompile(`%\d{0,2}.?|[^%]+`)
+var inFileName = lazyregexp.New(`%\d{0,2}.?|[^%]+`)
 
 // IsDevice reports whether the value of --output or --error is no file, as /dev/null.
 func IsDevice(pattern string) bool { return path.Dir(pattern) == "/dev" }

@@ -3,7 +3,6 @@ package sbatch
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -96,7 +95,7 @@ func (h Header) Lines() []string {
 }
 
 var (
-	hereDocument = regexp.MustCompile(`(?:^|[^<])<<-?\s*['"\\]?([A-Za-z_]\w*)`)
+	hereDocument = lazyregexp.New(`(?:^|[^<])<<-?\s*['"\\]?([A-Za-z_]\w*)`)
 	foreignLine  = lazyregexp.New(`^#(PBS|BSUB)\s+-`)
 	foreignLog   = lazyregexp.New(`^#\w+[^#]*\s-o`)
 	foreignArray = lazyregexp.New(`^(#PBS[^#]*?)\s-[tJ]\s*(\d[\d,:%-]*)(.*)`)

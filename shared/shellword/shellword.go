@@ -2,11 +2,12 @@
 package shellword
 
 import (
-	"regexp"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
-var plain = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
+var plain = lazyregexp.New(`^[A-Za-z0-9_@%+=:,./-]+$`)
 
 // Quote returns a word as it is if a shell would read it so, and otherwise in single quotes.
 func Quote(word string) string {

@@ -8,12 +8,13 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/net/idna"
+
+	"consort/shared/lazyregexp"
 )
 
 // MaxURLLength is the maximum length of the URL of an input, in bytes.
@@ -146,7 +147,7 @@ type URLPattern struct {
 }
 
 // patternParts splits a pattern into scheme, wildcard, host, range of ports and path.
-var patternParts = regexp.MustCompile(`(?s)^([^/]*://)(\*\.?)?([^/]*?)(?::(\d{1,5})-(\d{1,5}))?(/.*)?$`)
+var patternParts = lazyregexp.New(`(?s)^([^/]*://)(\*\.?)?([^/]*?)(?::(\d{1,5})-(\d{1,5}))?(/.*)?$`)
 
 const maxPort = 65535
 

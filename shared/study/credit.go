@@ -1,9 +1,8 @@
 package study
 
 import (
-	"regexp"
-
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/prov"
 	"consort/shared/userapi"
 )
@@ -25,8 +24,8 @@ func ExpectedCredit(d *definition.Definition, stated userapi.Credit) userapi.Cre
 }
 
 var (
-	releasedURLs     = regexp.MustCompile(`(?i)(https?|s?ftp|s3)://[^\s"'<>\\]*[?@#][^\s"'<>\\]*`)
-	releasedRowNames = regexp.MustCompile(`(?i)(https?|s?ftp|s3)___[^\s"'<>\\/]*~[^\s"'<>\\/]*`)
+	releasedURLs     = lazyregexp.New(`(?i)(https?|s?ftp|s3)://[^\s"'<>\\]*[?@#][^\s"'<>\\]*`)
+	releasedRowNames = lazyregexp.New(`(?i)(https?|s?ftp|s3)___[^\s"'<>\\/]*~[^\s"'<>\\/]*`)
 )
 
 // isAsReleased hides keys in both texts, because prov.PublicURL knows more names of keys than the release did.

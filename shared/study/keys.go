@@ -2,7 +2,6 @@ package study
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,12 +22,12 @@ var (
 	plainQueries = lazyregexp.New(`://[^\s"'<>?]*\?[^\s"'<>]*`)
 
 	// The groups are the scheme, the login, and the sign of a container image.
-	logins = []*regexp.Regexp{
+	logins = []*lazyregexp.Regexp{
 		// After a colon, anything but a port begins a password. "$PORT" and "{port}" are ports if a path follows.
-		regexp.MustCompile(`(\w*)://([^\s"<>/?#]*|[^\s"/:?\[]*:\d*` +
+		lazyregexp.New(`(\w*)://([^\s"<>/?#]*|[^\s"/:?\[]*:\d*` +
 			`(?:[^\d\s"'/?,{$](?:[^\s"]*|[^\n"/@]*)|[',{$](?:[^\s"/?]*|[^\s"/=]*)))@(sha256:)?`),
-		regexp.MustCompile(`(\w*):\\+/\\+/([^\s"<>/?]*)@(sha256:)?`), // in JSON
-		regexp.MustCompile(`(?i)(\w*)%3A(?:%2F%2F|//)((?:[^\s"<>/?&%]|%[^23\s]|%[23][0-9A-E])*)%40(sha256%3A)?`),
+		lazyregexp.New(`(\w*):\\+/\\+/([^\s"<>/?]*)@(sha256:)?`), // in JSON
+		lazyregexp.New(`(?i)(\w*)%3A(?:%2F%2F|//)((?:[^\s"<>/?&%]|%[^23\s]|%[23][0-9A-E])*)%40(sha256%3A)?`),
 	}
 	oracleLogins = lazyregexp.New(`jdbc:oracle:\w+:([^\s/@:]+/(?:"[^\s"]*"|[^\s@])+@)`)
 	loginParts   = lazyregexp.New(`(?:[:/]|%3[Aa])(.*)(?:@|%40)$`)

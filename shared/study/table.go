@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 )
 
@@ -25,8 +25,8 @@ type Row struct {
 var ErrSkipRow = errors.New("skip this row")
 
 var (
-	renamedColumn = regexp.MustCompile(`^# - \{name: ("(?:[^"\\]|\\.)*"),.*[{ ]original_name: ("(?:[^"\\]|\\.)*")\}\}$`)
-	fixedNumber   = regexp.MustCompile(`^#   - "(\w+) = ([^ "]+)`)
+	renamedColumn = lazyregexp.New(`^# - \{name: ("(?:[^"\\]|\\.)*"),.*[{ ]original_name: ("(?:[^"\\]|\\.)*")\}\}$`)
+	fixedNumber   = lazyregexp.New(`^#   - "(\w+) = ([^ "]+)`)
 )
 
 func (r Row) readComment(line string) {

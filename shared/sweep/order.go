@@ -2,14 +2,14 @@ package sweep
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
-var nameParts = regexp.MustCompile(`[0-9]+|[^0-9]+`)
+var nameParts = lazyregexp.New(`[0-9]+|[^0-9]+`)
 
 // CompareNames orders names as people count: night-2 comes before night-10.
 func CompareNames(a, b string) int {

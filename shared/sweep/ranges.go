@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/meter"
 	"consort/shared/usertext"
 	"consort/shared/value"
@@ -26,7 +26,7 @@ const (
 	logDigits    = 12
 )
 
-var wholeRange = regexp.MustCompile(`^([-+]?[0-9][^\s,]*?) *\.\.+ *([-+]?[0-9][^\s,]*)$`)
+var wholeRange = lazyregexp.New(`^([-+]?[0-9][^\s,]*?) *\.\.+ *([-+]?[0-9][^\s,]*)$`)
 
 // maxEndLength is the greatest length of a range's FROM and TO, in bytes.
 const maxEndLength = 1000

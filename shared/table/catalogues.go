@@ -2,10 +2,10 @@ package table
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/units"
 )
 
@@ -113,7 +113,7 @@ func (f *fixedFile) readUnits(r *Reader, line string) (areKnown bool) {
 }
 
 // incomplete matches the comments with which VizieR ends a table that lacks rows.
-var incomplete = regexp.MustCompile(`(?i)^#(INFO|\+\+\+).*(overflow|truncated|error)`)
+var incomplete = lazyregexp.New(`(?i)^#(INFO|\+\+\+).*(overflow|truncated|error)`)
 
 func (f *fixedFile) noteSkipped(line string, number int64) {
 	switch {
@@ -135,7 +135,7 @@ func (f *fixedFile) withoutNulls(cells []string) []string {
 }
 
 // ipacTypes matches the second line of the header of IPAC. The types can be abbreviated.
-var ipacTypes = regexp.MustCompile(
+var ipacTypes = lazyregexp.New(
 	`(?i)^(\|[ -]*(c|ch|cha|char|i|in|int|integer|l|long|d|do|doub|double|f|float|r|real|da|date)[ -]*)+\| *$`)
 
 // findIPAC returns the lines with the names, types, units and null values, and the number of lines before the rows.

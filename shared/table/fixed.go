@@ -4,11 +4,11 @@ import (
 	"bufio"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/meter"
 )
 
@@ -129,9 +129,9 @@ func (f *fixedFile) nextTable(r *Reader) error {
 }
 
 var (
-	rule     = regexp.MustCompile(`^[-=+|:;, \t]*(--|==)[-=+|:;, \t]*$`)
-	ruleRun  = regexp.MustCompile(`[-=]+`)
-	mrtField = regexp.MustCompile(`^ {0,3}(\d{1,4})(?:- *(\d{1,4}))? +[AIFE][\d.]+ +(\S+) +(\S+) *(.*)`)
+	rule     = lazyregexp.New(`^[-=+|:;, \t]*(--|==)[-=+|:;, \t]*$`)
+	ruleRun  = lazyregexp.New(`[-=]+`)
+	mrtField = lazyregexp.New(`^ {0,3}(\d{1,4})(?:- *(\d{1,4}))? +[AIFE][\d.]+ +(\S+) +(\S+) *(.*)`)
 )
 
 // readMRT reads the description of a machine-readable table, and returns the number of lines before its rows, or 0.

@@ -1,11 +1,11 @@
 package table
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
@@ -210,7 +210,7 @@ func isNumeric(records []record, column int) bool {
 	return numbers > 0
 }
 
-var number = regexp.MustCompile(`(?i)^[-+]?((\d+[.,]?\d*|[.,]\d+)([ed][-+]?\d+)?|nan|inf|infinity)$`)
+var number = lazyregexp.New(`(?i)^[-+]?((\d+[.,]?\d*|[.,]\d+)([ed][-+]?\d+)?|nan|inf|infinity)$`)
 
 func isNumber(cell string) bool { return number.MatchString(strings.TrimSpace(usertext.Plain(cell))) }
 
@@ -244,7 +244,7 @@ func (l *layout) isListOfNames(comments []string, isCSV bool) bool {
 }
 
 // likeIdentifier matches what is a number to a parser, but is not written so by programs: 10E8.
-var likeIdentifier = regexp.MustCompile(`(?i)^\d{2,}[ed]\d+$`)
+var likeIdentifier = lazyregexp.New(`(?i)^\d{2,}[ed]\d+$`)
 
 // markQuotedText declares columns as text whose numbers are in quotes, unless the program has quoted all numbers.
 func markQuotedText(columns []Column, rows []record) {

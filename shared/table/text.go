@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // maxComments is the number of bytes of the comments before a table, which can describe its columns.
@@ -174,7 +175,7 @@ func namedColumns(names []string) []Column {
 }
 
 // numberedColumn is a line of the header of Source-Extractor: "#   2 X_IMAGE   Position along x   [pixel]".
-var numberedColumn = regexp.MustCompile(`^# +(\d+) (\S+) *(.*?) *(?:\[(.*)\])? *$`)
+var numberedColumn = lazyregexp.New(`^# +(\d+) (\S+) *(.*?) *(?:\[(.*)\])? *$`)
 
 // commentedColumns returns the columns that the comments before a table name, or nil. Unless it is certain, the comment
 // may also be a remark that has as many words as the table has columns.

@@ -3,15 +3,16 @@
 package terminal
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"consort/shared/lazyregexp"
 )
 
 // Escapes matches the ANSI codes for colours and the cursor.
-var Escapes = regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]?|\][^\x07\x1b]*(\x07|\x1b\\)?|[ -/]*[0-~]?)`)
+var Escapes = lazyregexp.New(`\x1b(\[[0-?]*[ -/]*[@-~]?|\][^\x07\x1b]*(\x07|\x1b\\)?|[ -/]*[0-~]?)`)
 
 // maxJump limits how far a code moves the cursor beyond the end of a line, and so the memory that Lines needs.
 const maxJump = 80

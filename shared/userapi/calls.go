@@ -10,7 +10,6 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -171,7 +171,7 @@ func (c *Client) FindID(ctx context.Context, text string) (string, error) {
 }
 
 // jobAddress finds the id in the address of a job, or of a part of it, in a browser, UWS or the JSON API.
-var jobAddress = regexp.MustCompile(`^[^?#]*?/(?:rest/[^/]+|jobs)/([jJ][0-9A-Za-z]+)(?:[/?#]|$)`)
+var jobAddress = lazyregexp.New(`^[^?#]*?/(?:rest/[^/]+|jobs)/([jJ][0-9A-Za-z]+)(?:[/?#]|$)`)
 
 // findPrefix searches the jobs that the user can list, which are all for operators, and those that are shared with the
 // user.

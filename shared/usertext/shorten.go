@@ -1,8 +1,9 @@
 package usertext
 
 import (
-	"regexp"
 	"unicode/utf8"
+
+	"consort/shared/lazyregexp"
 )
 
 // Clip returns the start of a text: at most so many bytes, and only whole letters. It is for limits of storage, and
@@ -43,7 +44,7 @@ func Shorten(text string, letters int) string {
 	return ClipLetters(text, letters-1) + "…"
 }
 
-var manyDecimals = regexp.MustCompile(`(\.0*[1-9]\d{3})\d{2,}`)
+var manyDecimals = lazyregexp.New(`(\.0*[1-9]\d{3})\d{2,}`)
 
 // ShortenDecimals replaces the last decimals of each long number in a text by an ellipsis.
 func ShortenDecimals(text string) string { return manyDecimals.ReplaceAllString(text, "$1…") }

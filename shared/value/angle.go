@@ -5,15 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
 // sexagesimalPattern matches 05:35:17.3, 05 35 17.3, 05h35m17.3s and -05°23'28".
-var sexagesimalPattern = regexp.MustCompile(
+var sexagesimalPattern = lazyregexp.New(
 	`^([+-]?) ?([0-9]{1,3}) ?([:hd° ]) ?([0-9]{1,2})(?: ?[:m' ] ?([0-9]{1,2})(\.[0-9]+)? ?(?:s|"|'')?| ?[m'])?$`)
 
 var raisedLetters = strings.NewReplacer("ʰ", "h", "ᵐ", "m", "ˢ", "s", "º", "°")
@@ -66,7 +66,7 @@ func ParseDMS(text string) (string, error) {
 		"must be from -90:00:00 to +90:00:00")
 }
 
-var anySexagesimal = regexp.MustCompile(`[0-9][:hd°] ?[0-9]{1,2}[:m']`)
+var anySexagesimal = lazyregexp.New(`[0-9][:hd°] ?[0-9]{1,2}[:m']`)
 
 // LooksSexagesimal reports whether a text has an angle with minutes.
 func LooksSexagesimal(text string) bool {

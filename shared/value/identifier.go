@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
-var uuidPattern = regexp.MustCompile(
+var uuidPattern = lazyregexp.New(
 	`^(?:urn:uuid:|\{)?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$`)
 
 // ParseUUID reads a UUID, and returns it in lower case with hyphens.

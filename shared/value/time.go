@@ -3,16 +3,16 @@ package value
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
 // timePattern has the groups date, hours, minutes, seconds, fraction, "Z", and the three parts of an offset.
-var timePattern = regexp.MustCompile(`(?i)^([0-9]{4}(?:-[0-9]{2}){0,2}|[0-9]{8}|[0-9]{4}/[0-9]{2}/[0-9]{2}|` +
+var timePattern = lazyregexp.New(`(?i)^([0-9]{4}(?:-[0-9]{2}){0,2}|[0-9]{8}|[0-9]{4}/[0-9]{2}/[0-9]{2}|` +
 	`[0-9]{1,2} [a-z]{3,9} [0-9]{4}|[0-9]{4} [a-z]{3,9} [0-9]{1,2}|[a-z]{3,9} [0-9]{1,2}, [0-9]{4})` +
 	`(?:(?:T|,? +)([0-9]{2}):([0-9]{2})(?::([0-9]{2})(?:[.,]([0-9]+))?)?` +
 	`(?: ?(?:(Z)|UTC?|GMT|([+-])([0-9]{2})(?::?([0-9]{2}))?))?)?$`)

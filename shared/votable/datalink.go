@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // ErrNoDataLink is returned for a document that is not the answer of a DataLink service.
@@ -31,7 +32,7 @@ type Links struct {
 }
 
 // overflowMark is how a service says that it has left out rows (DALI 1.1, section 4.4.1).
-var overflowMark = regexp.MustCompile(`INFO\s[^>]*value\s*=\s*["']OVERFLOW["']`)
+var overflowMark = lazyregexp.New(`INFO\s[^>]*value\s*=\s*["']OVERFLOW["']`)
 
 // ReadLinks reads a DataLink answer. It fails only with ErrNoDataLink.
 func ReadLinks(r io.Reader) (*Links, error) {
@@ -71,7 +72,7 @@ func (v *Reader) column(name string) int {
 	return slices.IndexFunc(v.Fields(), func(f Field) bool { return strings.EqualFold(f.Name, name) })
 }
 
-var thisTerm = regexp.MustCompile(`^(https?://(www\.)?ivoa\.net/rdf/datalink/core)?#this$`)
+var thisTerm = lazyregexp.New(`^(https?://(www\.)?ivoa\.net/rdf/datalink/core)?#this$`)
 
 func (v *Reader) theseLinks() *Links {
 	links, otherFault := new(Links), ""

@@ -1,9 +1,9 @@
 package votable
 
 import (
-	"regexp"
 	"slices"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/xmltext"
 )
 
@@ -29,7 +29,7 @@ type Param struct {
 // Option is an allowed value of a Param.
 type Option struct{ Value, Title string }
 
-var idPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
+var idPattern = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
 
 // IsID reports whether a name can be the ID of an element. A Param can refer only to a column with such a name.
 func IsID(name string) bool { return idPattern.MatchString(name) }

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/xmltext"
 )
 
@@ -87,8 +87,8 @@ func newColumns(fields []Field) ([]column, error) {
 }
 
 var (
-	sizePattern = regexp.MustCompile(`^(?:([1-9][0-9]{0,8})?\*|[1-9][0-9]{0,8}|)$`)
-	ucdPattern  = regexp.MustCompile(`^[A-Za-z0-9_.:;-]*$`)
+	sizePattern = lazyregexp.New(`^(?:([1-9][0-9]{0,8})?\*|[1-9][0-9]{0,8}|)$`)
+	ucdPattern  = lazyregexp.New(`^[A-Za-z0-9_.:;-]*$`)
 )
 
 func newColumn(f Field) (column, error) {

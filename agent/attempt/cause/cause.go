@@ -5,7 +5,6 @@ package cause
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,7 +107,7 @@ var (
 )
 
 // namedStatus matches a number that a code gives its error.
-var namedStatus = regexp.MustCompile(`(?i)\b(?:status|code|error|errno|stop)[ =:#]+(\d+)\b`)
+var namedStatus = lazyregexp.New(`(?i)\b(?:status|code|error|errno|stop)[ =:#]+(\d+)\b`)
 
 // mayExplain reports whether the last words of a code may say why it ended. Some signals come without warning: what
 // the code printed before them is chance, and would make equal failures look different.
@@ -123,7 +122,7 @@ func (e Exit) mayExplain(signal syscall.Signal, words string) bool {
 }
 
 // notStarted matches what the commands of the wrapper print if they cannot start the code.
-var notStarted = regexp.MustCompile(`^(?:env: (?:can't execute )?|consort: (?:line )?\d+: (?:exec: )?)` +
+var notStarted = lazyregexp.New(`^(?:env: (?:can't execute )?|consort: (?:line )?\d+: (?:exec: )?)` +
 	`['‘]?(.+?)['’]?: ([^:]+)$`)
 
 var notFound = strings.NewReplacer("No such file or directory", "not found")

@@ -3,13 +3,13 @@ package job
 import (
 	"errors"
 	"fmt"
-	"regexp"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent/client"
 	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -52,7 +52,7 @@ func (f *Failure) WithCode(code string) *Failure {
 }
 
 // sizeLimit matches the words of batch systems for a limit on the resources or the time of one job.
-var sizeLimit = regexp.MustCompile(`(Assoc|QOS)(Max(Cpu|Node|Mem|GRES|Billing|Wall)\w*Per(Job|Node|User)|Min)|` +
+var sizeLimit = lazyregexp.New(`(Assoc|QOS)(Max(Cpu|Node|Mem|GRES|Billing|Wall)\w*Per(Job|Node|User)|Min)|` +
 	`Partition(Time|Node)Limit|MaxMemPerLimit|Requested (node configuration is not available|time limit is invalid)|` +
 	`Memory specification can not be satisfied|More processors requested than permitted|` +
 	`Job (violates|exceeds) queue (and/or server )?resource limits|not enough resources for your request`)

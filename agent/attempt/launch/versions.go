@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -9,6 +8,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -49,7 +49,7 @@ func ReadVersions(dir string, asked []string) []siteapi.Software {
 }
 
 // versionToken matches a version: a number, then numbers or words with dots in front.
-var versionToken = regexp.MustCompile(`[0-9]+(\.[0-9A-Za-z-]+)+`)
+var versionToken = lazyregexp.New(`[0-9]+(\.[0-9A-Za-z-]+)+`)
 
 // VersionIn returns the first text that looks like a version in the output of a program, or nothing.
 func VersionIn(text []byte) string {

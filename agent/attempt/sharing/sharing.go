@@ -10,8 +10,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
-	"regexp"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // variables are parts of the names of variables whose value all attempts in a batch job share, and that cannot be
@@ -34,21 +35,21 @@ var variables = []string{
 // libraries in compiled programs have such words too. A pattern must match in a line that has its word.
 var habits = []struct {
 	word    string
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 }{
 	{"/tmp", fixedPath(`(/var)?/tmp`)},
 	{"/dev/shm", fixedPath(`/dev/shm`)},
-	{"pkill", regexp.MustCompile(`\bpkill\b`)},
-	{"killall", regexp.MustCompile(`\bkillall\b`)},
+	{"pkill", lazyregexp.New(`\bpkill\b`)},
+	{"killall", lazyregexp.New(`\bkillall\b`)},
 	// With these options, Slurm chooses the cores or GPUs of the step, or the lane cannot.
-	{"srun", regexp.MustCompile(`\bsrun\b.*\s(--(exact|exclusive|gres|gpu|tres|\w+-per-gpu|task-prolog)|-G)`)},
+	{"srun", lazyregexp.New(`\bsrun\b.*\s(--(exact|exclusive|gres|gpu|tres|\w+-per-gpu|task-prolog)|-G)`)},
 }
 
 // fixedPath matches a name in a folder, a deeper folder that the code makes, and a change into the folder itself. It
 // leaves out a name that has a variable, or ends like a template of mktemp.
-func fixedPath(folder string) *regexp.Regexp {
+func fixedPath(folder string) *lazyregexp.Regexp {
 	const start, name, end = `(^|[^\w/.})~])`, `/[\w.-]*[^X\W]`, `/?($|[\s;&|)<>,]|["']($|[^$]))`
-	return regexp.MustCompile(start + folder + name + end +
+	return lazyregexp.New(start + folder + name + end +
 		`|(mkdir|makedirs).*` + start + folder + `/[\w./-]+` + name + end +
 		`|\b(cd|pushd|chdir|setwd)[\s("']+` + folder + end)
 }

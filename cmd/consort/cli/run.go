@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -22,6 +21,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages/solve"
 	"consort/shared/userapi"
 )
@@ -369,7 +369,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	return nil
 }
 
-var namesJob = regexp.MustCompile(`^((?:[\w.-]+=)?(?:consort|each):)(j[0-9a-z]+)(/.+)$`)
+var namesJob = lazyregexp.New(`^((?:[\w.-]+=)?(?:consort|each):)(j[0-9a-z]+)(/.+)$`)
 
 // withWholeID completes the id of a job in a reference.
 func (r *scriptRun) withWholeID(ctx context.Context, word string) (string, error) {

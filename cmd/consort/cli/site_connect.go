@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"consort/cmd/consort/cli/ownscript"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
 	"consort/shared/userapi"
 )
@@ -68,8 +68,8 @@ copy with --agent. Only --upgrade replaces an installed agent.`,
 }
 
 var (
-	ofLoginNode = regexp.MustCompile(`(^|-)(login|logon|ssh|frontend|front|head|submit|gateway|gw)-?\d*(-|$)`)
-	notInSite   = regexp.MustCompile(`[^a-z0-9]+`)
+	ofLoginNode = lazyregexp.New(`(^|-)(login|logon|ssh|frontend|front|head|submit|gateway|gw)-?\d*(-|$)`)
+	notInSite   = lazyregexp.New(`[^a-z0-9]+`)
 )
 
 // nameOfHost returns the first part of a destination that is about the cluster.

@@ -2,13 +2,13 @@ package cli
 
 import (
 	"net/url"
-	"regexp"
 	"runtime"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
 	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 	"consort/shared/shellword"
 )
 
@@ -56,7 +56,7 @@ func (s system) browserCommand(getenv func(string) string, address string) []str
 	return nil
 }
 
-var plainOnWindows = regexp.MustCompile(`^[A-Za-z0-9_./\\][A-Za-z0-9_@+:./\\-]*$`)
+var plainOnWindows = lazyregexp.New(`^[A-Za-z0-9_./\\][A-Za-z0-9_@+:./\\-]*$`)
 
 // quote returns a word of a command that the user may paste, in quotes if it needs them.
 func (s system) quote(word string) string {
@@ -103,9 +103,9 @@ func (s system) skips(name string) bool { return s != onLinux && filelist.IsDesk
 
 var (
 	// windowsDevice matches the names that open a device, also with an ending.
-	windowsDevice = regexp.MustCompile(`(?i)^(CON|PRN|AUX|NUL|(COM|LPT)[0-9¹²³]|CONIN\$|CONOUT\$) *(\.|$)`)
+	windowsDevice = lazyregexp.New(`(?i)^(CON|PRN|AUX|NUL|(COM|LPT)[0-9¹²³]|CONIN\$|CONOUT\$) *(\.|$)`)
 	// windowsAlias matches the short names that Windows gives to other files, such as SPECTR~1.FIT.
-	windowsAlias = regexp.MustCompile(`^[^. ]{1,6}~[0-9]{1,2}(\.[^.]{1,3})?$`)
+	windowsAlias = lazyregexp.New(`^[^. ]{1,6}~[0-9]{1,2}(\.[^.]{1,3})?$`)
 )
 
 // possibleName changes the name of a file, without a folder, if the system would refuse it or take it for something

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -19,6 +18,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/sweeps/export"
+	"consort/shared/lazyregexp"
 	"consort/shared/userapi"
 )
 
@@ -57,7 +57,7 @@ func describeDownload(c *fiber.Ctx, sheet *sweeps.Sheet, result, ending string, 
 }
 
 // notInHeader matches what a note has as %XX.
-var notInHeader = regexp.MustCompile(`[^ -~]|%`)
+var notInHeader = lazyregexp.New(`[^ -~]|%`)
 
 func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
 	name, err := queryValue(c, "format")

@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"context"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 var (
-	storePath = regexp.MustCompile(`^/store(?:/([^/]+)/[^/]+)?$`)
-	jobPath   = regexp.MustCompile(`^/(?:rest|uws)/[^/]+/([^/]+)/(results|parameters)/([^/]+)$`)
+	storePath = lazyregexp.New(`^/store(?:/([^/]+)/[^/]+)?$`)
+	jobPath   = lazyregexp.New(`^/(?:rest|uws)/[^/]+/([^/]+)/(results|parameters)/([^/]+)$`)
 )
 
 // Reference returns "consort:<job>/…" for the link with a path below Path and a query, or "" if no file can have such a

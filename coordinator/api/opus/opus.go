@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -22,6 +21,7 @@ import (
 	"consort/coordinator/api/uws"
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
+	"consort/shared/lazyregexp"
 )
 
 // Path is the path with which all routes begin.
@@ -31,7 +31,7 @@ const Path = "/opus"
 var listPaths = []string{"/rest", "/uws"}
 
 // Uploads matches the method and path of the requests that can have large files.
-var Uploads = regexp.MustCompile(`^(POST|PUT) ` + Path + `/+(rest|uws)/+[^/]+(/+[^/]+/+parameters(/+[^/]+)?)?/*$`)
+var Uploads = lazyregexp.New(`^(POST|PUT) ` + Path + `/+(rest|uws)/+[^/]+(/+[^/]+/+parameters(/+[^/]+)?)?/*$`)
 
 // Config has what the handlers use.
 type Config struct {
@@ -102,7 +102,7 @@ func enter(c *fiber.Ctx) error {
 	return err
 }
 
-var slashes = regexp.MustCompile(`//+`)
+var slashes = lazyregexp.New(`//+`)
 
 // cleanPath removes double slashes, and the one at the end. OPUS printed links with both.
 func cleanPath(path string) string {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 )
 
 var errNoFile = fmt.Errorf("%w: no file has this ID", command.ErrNotFound)
@@ -25,7 +25,7 @@ func (d dialect) storeURL(c *fiber.Ctx, entity string) string {
 	return d.base(c) + "/store?ID=" + url.QueryEscape(entity)
 }
 
-var newEntity = regexp.MustCompile(`^(\w+)\.(\w+)\.([1-9][0-9]{0,8})$`)
+var newEntity = lazyregexp.New(`^(\w+)\.(\w+)\.([1-9][0-9]{0,8})$`)
 
 // isNewEntity reports whether the ID of a file was made by Consort.
 func isNewEntity(entity string) bool {

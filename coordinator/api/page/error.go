@@ -10,10 +10,8 @@ import (
 	"consort/coordinator/api/request"
 )
 
-// errorPages has one page, which shows an error.
-var errorPages = mustParse()
-
-func mustParse() *Templates {
+// errorPages returns the one page that shows an error. Parse keeps its result.
+func errorPages() *Templates {
 	t, err := Parse(layoutFiles)
 	if err == nil {
 		return t
@@ -42,7 +40,7 @@ func SendError(c *fiber.Ctx, status int, message string) error {
 	if title == "" {
 		title = http.StatusText(status)
 	}
-	return errorPages.Send(c, "error", Page{Title: title, Content: errorContent{
+	return errorPages().Send(c, "error", Page{Title: title, Content: errorContent{
 		Title: title, Message: Sentence(message), Back: Path(c) + "/", RequestID: request.ID(c),
 	}})
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"html/template"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/markdown"
 	"consort/shared/uws"
 )
@@ -82,7 +82,7 @@ func counter(kind string, t time.Time, d time.Duration) template.HTML {
 }
 
 // counterText finds the texts of these elements. Text of users cannot look like this, because its quotes are escaped.
-var counterText = regexp.MustCompile(`(<span data-(?:since|until)="-?[0-9]+">)[^<]*`)
+var counterText = lazyregexp.New(`(<span data-(?:since|until)="-?[0-9]+">)[^<]*`)
 
 // WithoutCounts removes the texts that the script keeps up to date, so that HTML changes only when a job does.
 func WithoutCounts(html string) string {
@@ -139,7 +139,7 @@ func Sentence(message string) string {
 }
 
 // exponent is a power in a unit as VOUnits has it.
-var exponent = regexp.MustCompile(`\*\*\(?(-?[0-9]+)\)?`)
+var exponent = lazyregexp.New(`\*\*\(?(-?[0-9]+)\)?`)
 
 var superscripts = strings.NewReplacer(
 	"-", "⁻", "0", "⁰", "1", "¹", "2", "²", "3", "³", "4", "⁴", "5", "⁵", "6", "⁶", "7", "⁷", "8", "⁸", "9", "⁹",
@@ -156,7 +156,7 @@ func Unit(unit string) string {
 }
 
 // dialError is an error of a site that cannot connect to the server of a URL.
-var dialError = regexp.MustCompile(`\w+ https?://([^/\s]+)\S*: dial tcp\b.*: ([a-z/ ]+)`)
+var dialError = lazyregexp.New(`\w+ https?://([^/\s]+)\S*: dial tcp\b.*: ([a-z/ ]+)`)
 
 // PlainError returns a message in plain English if a part of it comes from the network.
 func PlainError(message string) string {

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"mime"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -19,6 +18,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 )
 
 // Limits are the limits of a form. Files go to the disk, so memory is limited by Form alone.
@@ -236,8 +236,8 @@ func parseURLEncoded(c *fiber.Ctx, limits Limits) (*Form, error) {
 }
 
 var (
-	validTableName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
-	hasScheme      = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*:`)
+	validTableName = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_]*$`)
+	hasScheme      = lazyregexp.New(`^[A-Za-z][A-Za-z0-9+.-]*:`)
 )
 
 // resolveUploads applies the parameter UPLOAD.

@@ -2,12 +2,12 @@ package request
 
 import (
 	"log/slog"
-	"regexp"
 
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/lazyregexp"
 	"consort/shared/telemetry"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -39,4 +39,4 @@ func LoggedPath(c *fiber.Ctx) slog.Value {
 }
 
 // sharedKey also matches in an address that is slightly wrong, such as one with two slashes.
-var sharedKey = regexp.MustCompile(`(?i)(/shared/+[^/]+/+)[^/]+`)
+var sharedKey = lazyregexp.New(`(?i)(/shared/+[^/]+/+)[^/]+`)

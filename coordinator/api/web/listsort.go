@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 )
@@ -86,7 +86,7 @@ func phaseKey(phase string) string {
 
 func numberKey(n int64) string { return fmt.Sprintf("%019d", max(n, 0)) }
 
-var digits = regexp.MustCompile(`[0-9]+`)
+var digits = lazyregexp.New(`[0-9]+`)
 
 // textKey ignores the case, and puts night-9 before night-10. It is short, because addresses contain it.
 func textKey(text string) string {

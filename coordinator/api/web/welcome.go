@@ -1,12 +1,12 @@
 package web
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/page"
+	"consort/shared/lazyregexp"
 )
 
 // sendPublicCodes answers with the first page for somebody who must log in to run a code.
@@ -28,9 +28,9 @@ type welcome struct {
 type textPart struct{ Text, URL string }
 
 var (
-	emptyLine = regexp.MustCompile(`\s*\n\s*\n\s*`)
+	emptyLine = lazyregexp.New(`\s*\n\s*\n\s*`)
 	// textLink does not take the punctuation that ends a sentence.
-	textLink = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
+	textLink = lazyregexp.New(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
 )
 
 // welcome returns the operator's text, or nil if there is none. Empty lines separate paragraphs, and URLs are links.

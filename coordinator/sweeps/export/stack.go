@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/shared/config"
+	"consort/shared/lazyregexp"
 	"consort/shared/meter"
 	"consort/shared/returned"
 	"consort/shared/table"
@@ -44,7 +44,7 @@ var (
 		config.Size(maxDescribed), config.Size(maxDescribed/4))
 )
 
-var ucdPattern = regexp.MustCompile(`^[\w.:;-]+$`)
+var ucdPattern = lazyregexp.New(`^[\w.:;-]+$`)
 
 // stack joins the tables that the rows of a sweep have made.
 type stack struct {

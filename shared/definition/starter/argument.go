@@ -2,12 +2,12 @@ package starter
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // argument is a call of add_argument. Its name is the name for users, and its comment is the help.
@@ -18,10 +18,10 @@ type argument struct {
 }
 
 var (
-	knownNargs   = regexp.MustCompile(`^([?*+]|[1-9]\d*)?$`)
+	knownNargs   = lazyregexp.New(`^([?*+]|[1-9]\d*)?$`)
 	flagActions  = []string{"store_true", "store_false", "store_const", "append_const", "count", "BooleanOptionalAction"}
 	valueActions = []string{"", "store", "append", "extend"}
-	numberType   = regexp.MustCompile(`^(?:np\.|numpy\.)?(int|float)\d*$`)
+	numberType   = lazyregexp.New(`^(?:np\.|numpy\.)?(int|float)\d*$`)
 )
 
 // readArgument reports false if the names or the keywords are computed.

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/packages/wanted"
 	"consort/shared/usertext"
 )
@@ -47,7 +48,7 @@ type scriptConverter struct {
 	needsWords  bool            // the script takes arguments that were not converted
 }
 
-var pythonLine = regexp.MustCompile(`^#!.*\b(python|uv)`)
+var pythonLine = lazyregexp.New(`^#!.*\b(python|uv)`)
 
 // From makes a definition from a Python script or a notebook in a folder.
 func From(name string, folder fs.FS, file string) (*Converted, error) {
@@ -140,7 +141,7 @@ func (c *scriptConverter) prose(call call, key string) string {
 	return indentation.ReplaceAllString(strings.TrimSpace(text), "")
 }
 
-var indentation = regexp.MustCompile(`(?m)^[ \t]+`)
+var indentation = lazyregexp.New(`(?m)^[ \t]+`)
 
 func (c *scriptConverter) heading(name string) heading {
 	description := strings.TrimSpace(c.description)

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -60,7 +59,7 @@ func (p *Project) create(ctx context.Context, env []string, args ...string) ([]c
 	return all, nil
 }
 
-var plainChannel = regexp.MustCompile(`^(?:\w+://[^/]*(?:/.*)?/)?(\w[\w/-]*)$`)
+var plainChannel = lazyregexp.New(`^(?:\w+://[^/]*(?:/.*)?/)?(\w[\w/-]*)$`)
 
 // channelName returns a name without the host and the token that a channel's URL may have.
 func channelName(channel string) string {

@@ -6,9 +6,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
@@ -21,7 +21,7 @@ const (
 
 var (
 	sifPlatforms = map[string]string{"02": packages.X86, "04": packages.ARM}
-	notInName    = regexp.MustCompile(`^\W|[^\w.-]+`)
+	notInName    = lazyregexp.New(`^\W|[^\w.-]+`)
 )
 
 // image describes the SIF file of the definition. It is too large for a copy in the cache.

@@ -13,9 +13,9 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
@@ -55,7 +55,7 @@ func (p *Project) add(e *packages.Environment, pkg packages.Package) ([]distribu
 	return c.Distributions, nil
 }
 
-var metadataPath = regexp.MustCompile(`(^|/)site-packages/[^/]+(\.dist-info/METADATA|\.egg-info(/PKG-INFO)?)$`)
+var metadataPath = lazyregexp.New(`(^|/)site-packages/[^/]+(\.dist-info/METADATA|\.egg-info(/PKG-INFO)?)$`)
 
 func inspect(file string, pkg packages.Package) (c contents, err error) {
 	paths := map[string]bool{}
@@ -93,7 +93,7 @@ func inspect(file string, pkg packages.Package) (c contents, err error) {
 	return c, err
 }
 
-var pythonVersion = regexp.MustCompile(`^(\d+!)?\d+(\.\d+)*((a|b|rc)\d+)?(\.post\d+)?(\.dev\d+)?(\+[a-z0-9.]+)?`)
+var pythonVersion = lazyregexp.New(`^(\d+!)?\d+(\.\d+)*((a|b|rc)\d+)?(\.post\d+)?(\.dev\d+)?(\+[a-z0-9.]+)?`)
 
 func readMetadata(r io.Reader, pkg packages.Package) distribution {
 	head, _ := textproto.NewReader(bufio.NewReader(io.LimitReader(r, 1<<20))).ReadMIMEHeader() // what it has read counts

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/packages/wanted"
 )
@@ -81,7 +81,7 @@ func keeping(pins []pin, solve func([]pin) ([]choice, error)) ([]choice, error) 
 	return best, nil
 }
 
-var nameLike = regexp.MustCompile(`\w[\w.-]*\w`)
+var nameLike = lazyregexp.New(`\w[\w.-]*\w`)
 
 // explain adds to a conflict the lines of the list that it names, and a way out.
 func explain(err error, list []wanted.Requirement, advice string) error {

@@ -3,11 +3,11 @@ package solve
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
@@ -61,7 +61,7 @@ func (t python) platform() string {
 }
 
 // wheelName has name, version, and the tags for Python, ABI and platform.
-var wheelName = regexp.MustCompile(`^(\w[\w.]*)-([\w.!+]+)(?:-\d\w*)?-([\w.]+)-([\w.]+)-([\w.]+)\.whl$`)
+var wheelName = lazyregexp.New(`^(\w[\w.]*)-([\w.!+]+)(?:-\d\w*)?-([\w.]+)-([\w.]+)-([\w.]+)\.whl$`)
 
 // rank is 0 for a file that does not fit. Of several wheels, pip would take the one with the highest rank.
 func (t python) rank(file string) int {

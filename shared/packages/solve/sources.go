@@ -10,10 +10,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/packages/wanted"
 )
@@ -63,7 +63,7 @@ func (p *Project) sameNote(pkg packages.Package, state sourceState) string {
 }
 
 // byProduct matches the paths in a project that are not its source.
-var byProduct = regexp.MustCompile(
+var byProduct = lazyregexp.New(
 	`/(\.git|\.DS_Store|__pycache__|[^/]+\.egg-info)$|^/(\.[^/]+|build|dist|venv|packages\.lock|definition\.toml)$`)
 
 // sourceState has the values of Package.Source for a requirement. An archive lacks the files that jobs do not receive.
@@ -183,7 +183,7 @@ func (p *Project) wheelOf(
 	return pkg, err
 }
 
-var repository = regexp.MustCompile(`^(git|hg|svn)\+`)
+var repository = lazyregexp.New(`^(git|hg|svn)\+`)
 
 // originNote is the file with the SHA-256 of the archive from which a wheel was built.
 func (p *Project) originNote(wheel packages.Package) string {

@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/shared/atomicfile"
+	"consort/shared/lazyregexp"
 	"consort/shared/value"
 )
 
@@ -93,9 +93,9 @@ func toolsIn(prefix string) *tools {
 }
 
 var (
-	pipSetting = regexp.MustCompile(
+	pipSetting = lazyregexp.New(
 		`(?m)^(?::env:|global|install)\.(index-url|extra-index-url|find-links|trusted-host|no-index)='(.*)'`)
-	variable = regexp.MustCompile(`\$\{\w+\}`)
+	variable = lazyregexp.New(`\$\{\w+\}`)
 )
 
 // indexOptions joins the options of a list with the settings of pip, which uv does not read. The list overrides pip's

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,7 +18,7 @@ import (
 
 var (
 	// otherSystem matches packages that show that a list was exported on macOS or Windows.
-	otherSystem = regexp.MustCompile(`^(libcxx|libcxxabi|appnope|appscript|pyobjc.*|python\.app|.*_(osx|win)-(64|arm64)|` +
+	otherSystem = lazyregexp.New(`^(libcxx|libcxxabi|appnope|appscript|pyobjc.*|python\.app|.*_(osx|win)-(64|arm64)|` +
 		`cctools|ld64|tapi|sigtool|ucrt|vc|vc\d+_runtime|vcomp\d+|vs\d+_runtime|pywin32.*|pywinpty|winpty|win_inet_pton|` +
 		`wincertstore|libwinpthread|m2w64-.*|msys2-.*)$`)
 	// runtimes have other names or versions on Linux, where the packages that need them bring them.
@@ -155,14 +154,14 @@ func (r *reader) addVariables(at place, n *yaml.Node) {
 }
 
 var (
-	systemLibrary = regexp.MustCompile(`^(libcxx|libffi|ca-certificates|ncurses|readline|bzip2|tk|ucrt|vc)$`)
-	onlyLinux     = regexp.MustCompile(`_linux-|^libgcc-ng$|^libstdcxx`)
+	systemLibrary = lazyregexp.New(`^(libcxx|libffi|ca-certificates|ncurses|readline|bzip2|tk|ucrt|vc)$`)
+	onlyLinux     = lazyregexp.New(`_linux-|^libgcc-ng$|^libstdcxx`)
 )
 
 // isForeignExport is false for a list that a person wrote, in which each version is a requirement. Only an export names
 // the libraries of Python.
 func isForeignExport(dependencies []*yaml.Node, prefix string) bool {
-	count := func(names *regexp.Regexp) (found int) {
+	count := func(names *lazyregexp.Regexp) (found int) {
 		for _, n := range dependencies {
 			if exported.MatchString(n.Value) && names.MatchString(packages.NameIn(n.Value)) {
 				found++

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,7 +17,7 @@ import (
 var (
 	comment    = lazyregexp.New(`(^|\s)#.*`)
 	hashOption = lazyregexp.New(`\s+--hash[= ]\s*sha256:([0-9a-f]{64})`)
-	option     = regexp.MustCompile(`^(--[a-z-]+|-[a-z])[= ]?\s*(.*)$`)
+	option     = lazyregexp.New(`^(--[a-z-]+|-[a-z])[= ]?\s*(.*)$`)
 	otherHash  = lazyregexp.New(`\s+--hash[= ]\s*\w+:\w+`)
 	// byName leaves all but the start of a requirement to uv.
 	byName = lazyregexp.New(`^[A-Za-z0-9][\w.-]*\s*($|==|[\[(<>~!;@])|^[\w.-]*\$\{`)

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 	"consort/agent/attempt/jobdir"
 	"consort/agent/attempt/workspace"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 	"consort/shared/script"
 	"consort/shared/shellword"
@@ -76,7 +76,7 @@ func checkBatchLines(r *workspace.Described) error {
 	return nil
 }
 
-var startsOthers = regexp.MustCompile(`^([a-z]{0,2}sh|env|nice|time|timeout|python[\d.]*|Rscript|julia|perl)$`)
+var startsOthers = lazyregexp.New(`^([a-z]{0,2}sh|env|nice|time|timeout|python[\d.]*|Rscript|julia|perl)$`)
 
 // spoolScript writes a job script that only the definition has, and puts its path into the command.
 func spoolScript(j *job.Job, b *definition.Bundle, argv []string) error {

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"consort/agent/jobfile"
 	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -101,7 +101,7 @@ func savedFiles(home *os.Root) (paths []string, bytes int64, _ error) {
 }
 
 // caches matches the hidden directories in which programs keep what they can download or compile again.
-var caches = regexp.MustCompile(`(?i)^\.(.*[/._-])?caches?$|(^|/)__pycache__$|` +
+var caches = lazyregexp.New(`(?i)^\.(.*[/._-])?caches?$|(^|/)__pycache__$|` +
 	`^\.(nv|npm|theano|pytensor|local/lib|(conda|mamba)/pkgs|casa/data|julia/(artifacts|compiled|packages|registries))$`)
 
 func isCache(home *os.Root, dir string) bool {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -16,6 +15,7 @@ import (
 	"consort/agent/attempt/workspace"
 	"consort/agent/jobfile"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // Workspace implements workspace.Workspace and workspace.Checkpointer.
@@ -98,7 +98,7 @@ func (w *Workspace) Collect(_ context.Context, b *definition.Bundle, e *workspac
 
 // lackingResult is what the runner of an imported code prints when its script has ended. The runner is a file of
 // published definitions, so it cannot be taught another way to say it.
-var lackingResult = regexp.MustCompile(`(?m)The result (\w+) lacks (.+), which is not in the folder of the job\.$`)
+var lackingResult = lazyregexp.New(`(?m)The result (\w+) lacks (.+), which is not in the folder of the job\.$`)
 
 // maxLackingResults is how many bytes at the end of the standard error are searched for lackingResult.
 const maxLackingResults = 256 << 10

@@ -10,6 +10,7 @@ import (
 	"regexp"
 
 	"consort/cmd/consort/cli/project"
+	"consort/shared/lazyregexp"
 	"consort/shared/script"
 )
 
@@ -57,7 +58,7 @@ type pathWriter struct {
 	pending []byte // a line whose path may continue in the next write
 }
 
-var unfinishedPath = regexp.MustCompile(`(^|` + beforePath + `)/` + inPath + `*$`)
+var unfinishedPath = lazyregexp.New(`(^|` + beforePath + `)/` + inPath + `*$`)
 
 func (pw *pathWriter) Write(data []byte) (int, error) {
 	const longestLine = 4096

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/move/installation"
+	"consort/shared/lazyregexp"
 	"consort/shared/opus"
 	"consort/shared/prov"
 	"consort/shared/userapi"
@@ -44,7 +44,7 @@ func (r *jobReader) note(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-var archivedMessage = regexp.MustCompile(`Job archived \(phase was (\w+)\)`)
+var archivedMessage = lazyregexp.New(`Job archived \(phase was (\w+)\)`)
 
 func (r *jobReader) read(ctx context.Context, own jobCopy) (job userapi.ImportedJob, err error) {
 	j := r.job
@@ -130,7 +130,7 @@ func (r *jobReader) readFields(ctx context.Context, job *userapi.ImportedJob, v 
 	return nil
 }
 
-var webAddress = regexp.MustCompile(`(?i)\b(https?|ftp)://\S+`)
+var webAddress = lazyregexp.New(`(?i)\b(https?|ftp)://\S+`)
 
 // withoutKeys removes the keys from the URLs in an input that becomes a value, because all readers of a job see values.
 func (r *jobReader) withoutKeys(name, text string) string {

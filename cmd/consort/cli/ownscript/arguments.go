@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -13,6 +12,7 @@ import (
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 )
 
 // What is said about paths that lead out of the current folder.
@@ -24,11 +24,11 @@ const (
 
 var (
 	// option matches what can precede a path in one argument: --in=, in=, -I, and the @ of a list.
-	option = regexp.MustCompile(`^(-*[\w.-]+=@?|-[A-Za-z]|@)`)
+	option = lazyregexp.New(`^(-*[\w.-]+=@?|-[A-Za-z]|@)`)
 	// extension matches the [1] of image.fits[1].
-	extension = regexp.MustCompile(`(\[[^]/]*\])+$`)
+	extension = lazyregexp.New(`(\[[^]/]*\])+$`)
 	// ofSystem matches absolute paths that each machine has for itself.
-	ofSystem = regexp.MustCompile(`^/[^/]*/?$|^/(dev|proc|sys|etc|bin|sbin|lib|lib64|usr/(s?bin|lib|lib64|include))/`)
+	ofSystem = lazyregexp.New(`^/[^/]*/?$|^/(dev|proc|sys|etc|bin|sbin|lib|lib64|usr/(s?bin|lib|lib64|include))/`)
 )
 
 // readArguments adds the arguments to the command, and notes the files that they name.
@@ -133,7 +133,7 @@ func (s *Script) readPath(typed string) (string, error) {
 }
 
 // pathPattern matches a path with wildcards or with the values of rows.
-var pathPattern = regexp.MustCompile(`^[^\s'"(;<>|]*[{*?][^\s'"(;<>|]*$`)
+var pathPattern = lazyregexp.New(`^[^\s'"(;<>|]*[{*?][^\s'"(;<>|]*$`)
 
 // isOtherText reports whether an argument with ".." is no path here, like the text for sh -c. To simplify it as a path
 // would change the command.

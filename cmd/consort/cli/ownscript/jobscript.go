@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,12 +15,13 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 )
 
-var ofOtherSystems = regexp.MustCompile(`(?m)^#(PBS|OAR|BSUB|\$) +-`)
+var ofOtherSystems = lazyregexp.New(`(?m)^#(PBS|OAR|BSUB|\$) +-`)
 
-var submitsJobs = regexp.MustCompile(`(?m)^\s*(\w+=\$\()?sbatch `)
+var submitsJobs = lazyregexp.New(`(?m)^\s*(\w+=\$\()?sbatch `)
 
 // bindJobScript chooses the site of a job script, and keeps what the command has asked for.
 func (s *Script) bindJobScript(context.Context) error {

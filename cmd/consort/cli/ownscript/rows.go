@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,7 +88,7 @@ func (r *Rows) addAxis(length int, columns ...*column) error {
 	return nil
 }
 
-var number = regexp.MustCompile(`^[+-]?((0|[1-9]\d{0,17})(\.\d*)?|\.\d+)([eE][+-]?\d{1,2})?$`)
+var number = lazyregexp.New(`^[+-]?((0|[1-9]\d{0,17})(\.\d*)?|\.\d+)([eE][+-]?\d{1,2})?$`)
 
 // typeOf returns the type for the table of the sweep. The script gets each cell as it is written.
 func typeOf(cells []string) definition.Type {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -65,7 +65,7 @@ func (a *Account) Bind(what string) error {
 	}
 }
 
-var atSite = regexp.MustCompile(`^([a-z][a-z0-9.-]+):(~|~/.*|/|/[^/].*)$`)
+var atSite = lazyregexp.New(`^([a-z][a-z0-9.-]+):(~|~/.*|/|/[^/].*)$`)
 
 // Path returns the path in SITE:/path or SITE:~/path as the definition has it, and binds the command to that site. It
 // returns "" for any other text.

@@ -4,13 +4,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
+	"consort/shared/lazyregexp"
 	"consort/shared/script"
 )
 
@@ -69,7 +69,7 @@ func (o *Origin) IsNamed(p string) bool {
 	})
 }
 
-var afterStem = regexp.MustCompile(`^[._\d-][^/]*$`)
+var afterStem = lazyregexp.New(`^[._\d-][^/]*$`)
 
 // isAsked reports whether a pattern of Fetch is for a path. It must spell out a hidden name, and "..".
 func (o *Origin) isAsked(p string) bool {

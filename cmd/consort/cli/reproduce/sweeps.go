@@ -10,12 +10,12 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 	"consort/shared/siteapi"
@@ -65,7 +65,7 @@ func values(j *userapi.JobRecord) map[string][]string {
 	return all
 }
 
-var notInName = regexp.MustCompile(`[^A-Za-z0-9._+-]+`)
+var notInName = lazyregexp.New(`[^A-Za-z0-9._+-]+`)
 
 func (r *Run) groups(step int) (all []*group, _ error) {
 	const maxRows, maxBytes = 20_000, 16 << 20

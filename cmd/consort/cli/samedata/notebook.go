@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 
 	"consort/shared/lazyregexp"
 )
 
-var notebookStart = regexp.MustCompile(`^\{\s*"cells":\s*\[\s*\{\s*"(attachments|cell_type)"`)
+var notebookStart = lazyregexp.New(`^\{\s*"cells":\s*\[\s*\{\s*"(attachments|cell_type)"`)
 
 // readNotebook returns the cells without their ids and times, and then the rest. It returns nil if it cannot.
 func readNotebook(s *source) (parts []any) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -124,12 +123,12 @@ const (
 
 var (
 	// times finds dates in the forms of ISO 8601, of the program date and of mail, each with or without its time.
-	times = regexp.MustCompile(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? +)?(` +
+	times = lazyregexp.New(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? +)?(` +
 		`\d{4}[-/]\d\d[-/]\d\d|\d\d?[./]\d\d?[./]\d{4}|\d\d?[ -]` + monthPattern + `[ -]\d{4}|` +
 		monthPattern + ` +\d\d?,? +(` + clockPattern + ` ([AP]M )?([A-Z]+ )?)?\d{4})((T|,? +(at )?)` + clockPattern + `)?`)
 
 	// writingLabel matches what is left of such a comment without its date: "# Created by fit 1.2 on", "# date:".
-	writingLabel = regexp.MustCompile(`(?i)^\W*(((this )?(file|table|output|catalog(ue)?) (was )?)?(automatically )?` +
+	writingLabel = lazyregexp.New(`(?i)^\W*(((this )?(file|table|output|catalog(ue)?) (was )?)?(automatically )?` +
 		`(created|generated|written|produced|exported|processed|saved|made)( (by|with) .*| on| at)?|` +
 		`(creation|run|processing)[ _-]?(date|time)|run (on|at)|date|timestamp|)\W*(UTC?|GMT)?\W*$`)
 

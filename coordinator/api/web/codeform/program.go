@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/coordinator/api/request"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/setting"
 	"consort/shared/shellword"
 )
@@ -128,7 +128,7 @@ func (s *submit) hideInvalidInputs(code *definition.Definition) {
 	}
 }
 
-var plainField = regexp.MustCompile(`^[A-Za-z0-9_%+:./-]*$`) // curl reads it as it is
+var plainField = lazyregexp.New(`^[A-Za-z0-9_%+:./-]*$`) // curl reads it as it is
 
 // variable returns the environment variable for a secret parameter.
 func variable(name string) string { return "MY_" + strings.ToUpper(name) }

@@ -3,12 +3,12 @@ package codeform
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/python"
 )
 
@@ -19,9 +19,9 @@ var pythonReserved = strings.Fields(`False None True and as assert async await b
 	name each rows params settings replace reuse columns keep pair parallel max_failures`)
 
 var (
-	pythonName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+	pythonName = lazyregexp.New(`^[A-Za-z_]\w*$`)
 	// pythonNumber matches only numbers that Python sends as they are written here.
-	pythonNumber = regexp.MustCompile(`^(0|-?[1-9]\d{0,6}(\.\d{0,6}[1-9])?|-?0\.0{0,3}[1-9](\d{0,6}[1-9])?)$`)
+	pythonNumber = lazyregexp.New(`^(0|-?[1-9]\d{0,6}(\.\d{0,6}[1-9])?|-?0\.0{0,3}[1-9](\d{0,6}[1-9])?)$`)
 )
 
 func (c *call) python() string {

@@ -186,7 +186,7 @@ func (x *searchIndex) parse(query string) (parts []queryPart) {
 	}
 	for _, term := range slices.Compact(slices.Sorted(slices.Values(text.terms))) {
 		part := queryPart{term, x.synonyms[term], 1}
-		if slices.Contains(weakWords, term) {
+		if slices.Contains(weakWords(), term) {
 			part.weight = weakWeight
 		}
 		parts = append(parts, part)

@@ -3,6 +3,7 @@ package helppage
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"consort/shared/lazyregexp"
 )
@@ -21,10 +22,12 @@ var stopWords = strings.Fields(`a about after all also am an and any anything ar
 	want was way we were what when where whether which while who whose why will with won would you your`)
 
 // weakWords are common in questions, and only seldom their topic.
-var weakWords = terms(`able actually already always another anyone around back come consort else ever every find give go
+var weakWords = sync.OnceValue(func() []string {
+	return terms(`able actually already always another anyone around back come consort else ever every find give go
 	happen help instead keep know like long look lot many mean more most much need never new next now often once one only
 	other out over own pass put really same see set show since somebody someone soon take tell thing through time too
 	two under use very well whole without work`)
+})
 
 // synonyms are words of the field that readers use for one another. A word can be in several lines.
 const synonyms = `abort cancel kill stop terminate

@@ -3,7 +3,6 @@ package sweeppage
 import (
 	"context"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"consort/coordinator/sweeps"
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/setting"
 	"consort/shared/siteapi"
 	"consort/shared/sweep"
@@ -103,7 +103,7 @@ func (v *sweepView) newFailure(id, where string, rows int) failure {
 }
 
 // lacksMemory matches how batch systems and common programs report that a job needed more memory.
-var lacksMemory = regexp.MustCompile(`(?i)` + siteapi.MemoryPrefix + `|out of memory|MemoryError|bad_alloc|cannot allocate`)
+var lacksMemory = lazyregexp.New(`(?i)` + siteapi.MemoryPrefix + `|out of memory|MemoryError|bad_alloc|cannot allocate`)
 
 // explain adds why a group of rows failed, and what to do.
 func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.SweepFailure) {

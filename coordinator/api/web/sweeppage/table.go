@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/sweeps"
 	"consort/shared/definition"
+	"consort/shared/lazyregexp"
 	"consort/shared/returned"
 	"consort/shared/sweep"
 	"consort/shared/usertext"
@@ -52,7 +52,7 @@ type choice struct {
 
 func phaseCondition(phase string) string { return "phase=" + phase }
 
-var and = regexp.MustCompile(`(?i)\s+(and|&&?)\s+`)
+var and = lazyregexp.New(`(?i)\s+(and|&&?)\s+`)
 
 // conditions returns the filters of the page as the JSON API takes them. A word alone is the name of a row.
 func (v *sweepView) conditions() (all []string) {

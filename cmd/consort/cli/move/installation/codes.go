@@ -3,9 +3,10 @@ package installation
 import (
 	"errors"
 	"io/fs"
-	"regexp"
 	"strings"
 	"time"
+
+	"consort/shared/lazyregexp"
 )
 
 // Kind says where OPUS keeps a description.
@@ -31,7 +32,7 @@ type Description struct {
 
 const votableEnding = "_vot.xml"
 
-var savedName = regexp.MustCompile(`^(.+)_v.*_(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(_DELETED)?(?:_vot\.xml|\.sh)$`)
+var savedName = lazyregexp.New(`^(.+)_v.*_(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(_DELETED)?(?:_vot\.xml|\.sh)$`)
 
 // Descriptions returns the descriptions below jdl/.
 func (in *Installation) Descriptions() ([]Description, error) {

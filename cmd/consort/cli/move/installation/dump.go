@@ -7,16 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
 var (
-	copyLine   = regexp.MustCompile(`^COPY (?:\S+\.)?"?(\w+)"? \(([\w", ]+)\) FROM stdin;$`)
-	copyEscape = regexp.MustCompile(`\\(?:[0-7]{1,3}|x[0-9A-Fa-f]{1,2}|.)`)
+	copyLine   = lazyregexp.New(`^COPY (?:\S+\.)?"?(\w+)"? \(([\w", ]+)\) FROM stdin;$`)
+	copyEscape = lazyregexp.New(`\\(?:[0-7]{1,3}|x[0-9A-Fa-f]{1,2}|.)`)
 )
 
 // loadDump stores the rows in the plain output of pg_dump. No statement of the dump is run.

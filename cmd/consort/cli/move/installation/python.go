@@ -3,14 +3,15 @@ package installation
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // pythonToken matches what is skipped, or in its group: a string, a word or number, an operator, any other character.
-var pythonToken = regexp.MustCompile(`^(?:[ \t\f]+|#.*|\\\n|(` +
+var pythonToken = lazyregexp.New(`^(?:[ \t\f]+|#.*|\\\n|(` +
 	`(?i:[rubf]{0,2})(?:"""(?s:\\.|[^\\])*?"""|'''(?s:\\.|[^\\])*?'''|"(?:\\(?s:.)|[^"\\\n])*"|'(?:\\(?s:.)|[^'\\\n])*')` +
 	`|\d[\w.]*|\w+|[-+*/|=!<>]=|(?s:.)))`)
 

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
 
@@ -51,7 +51,7 @@ type setting struct {
 	python bool
 }
 
-var envLine = regexp.MustCompile(`(?mi)^[ \t]*(?:export[ \t]+)?OPUS_(\w+)[ \t]*=[ \t]*`)
+var envLine = lazyregexp.New(`(?mi)^[ \t]*(?:export[ \t]+)?OPUS_(\w+)[ \t]*=[ \t]*`)
 
 // ParseSettings reads the .env of OPUS 0.6 or the settings_local.py of 0.5. The kind of the text decides about the
 // defaults. A setting whose value would have to be computed is an error, because a guess could make jobs public.
@@ -190,9 +190,9 @@ func (v setting) applications() ([]Application, error) {
 }
 
 var (
-	envAssignment = regexp.MustCompile(`^[ \t]*(?:export[ \t]+)?([\w.]+)[ \t]*=[ \t]*` +
+	envAssignment = lazyregexp.New(`^[ \t]*(?:export[ \t]+)?([\w.]+)[ \t]*=[ \t]*` +
 		`(?:'((?:\\'|[^'])*)'|"((?:\\"|[^"])*)"|([^'"\n].*)?)[ \t]*(?:#.*)?(?:\n|$)`)
-	envComment = regexp.MustCompile(`[ \t]+#.*`)
+	envComment = lazyregexp.New(`[ \t]+#.*`)
 )
 
 // parseEnv reads a file as python-dotenv does. Values in quotes can have several lines.
