@@ -101,7 +101,7 @@ func (a *App) Root() *cobra.Command {
 		a.userCommand(), a.groupCommand(), a.accessCommand(), a.budgetCommand(), a.auditCommand())
 	addGroup(root, GroupServe, "Run a server:", a.clusterCommand(), a.announcementCommand(), opus)
 	root.AddCommand(a.versionCommand(), a.pythonCommand())
-	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}\n" + rootHelpEnd + "\n{{end}}")
+	addHelpEnd(root)
 	return root
 }
 

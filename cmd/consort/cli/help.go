@@ -52,3 +52,17 @@ func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command)
 		root.AddCommand(cmd)
 	}
 }
+
+// addHelpEnd appends rootHelpEnd to the help of root. A usage template would be slower than cobra's own function.
+func addHelpEnd(root *cobra.Command) {
+	usage := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		if err := usage(cmd); err != nil {
+			return err
+		}
+		if !cmd.HasParent() {
+			cmd.Print("\n" + rootHelpEnd + "\n")
+		}
+		return nil
+	})
+}
