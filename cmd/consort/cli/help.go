@@ -10,7 +10,7 @@ You want to:
   log in                        consort login https://consort.example.org
   run your own script           consort run fit.py data.fits
   see which codes you can run   consort definition ls
-  run a code                    consort job submit periodogram -f series=@sunspots.csv --wait
+  run a code                    consort job submit periodogram -f series=@sunspots.csv --wait -d out
   run it for many files         consort sweep submit periodogram --name all --each series=@'*.csv'
   see your jobs                 consort job ls
   learn why a job waits         consort job why j01ke5nz
@@ -51,4 +51,18 @@ func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command)
 		cmd.GroupID = id
 		root.AddCommand(cmd)
 	}
+}
+
+// addHelpEnd appends rootHelpEnd to the help of root. A usage template would be slower than cobra's own function.
+func addHelpEnd(root *cobra.Command) {
+	usage := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		if err := usage(cmd); err != nil {
+			return err
+		}
+		if !cmd.HasParent() {
+			cmd.Print("\n" + rootHelpEnd + "\n")
+		}
+		return nil
+	})
 }
