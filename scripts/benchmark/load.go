@@ -142,9 +142,14 @@ func waitUntilIdle(ctx context.Context, usedCPU func() time.Duration) error {
 }
 
 // ownCPU returns the CPU time of this process.
-func ownCPU() time.Duration {
+func ownCPU() time.Duration { return cpuUsedBy(unix.RUSAGE_SELF) }
+
+// childrenCPU returns the CPU time of the children of this process that have ended, and of their descendants.
+func childrenCPU() time.Duration { return cpuUsedBy(unix.RUSAGE_CHILDREN) }
+
+func cpuUsedBy(who int) time.Duration {
 	var r unix.Rusage
-	if unix.Getrusage(unix.RUSAGE_SELF, &r) != nil {
+	if unix.Getrusage(who, &r) != nil {
 		return 0
 	}
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())

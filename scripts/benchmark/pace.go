@@ -50,7 +50,7 @@ func (b *bench) startManySlots(name string) (*server, error) {
 	if err := s.stop(); err != nil {
 		return nil, err
 	}
-	if err := setSlots(filepath.Join(dir, "agent", "agent.toml")); err != nil {
+	if err := setSlots(filepath.Join(dir, "agent", "agent.toml"), slots); err != nil {
 		return nil, err
 	}
 	return b.dev(dir)
@@ -58,8 +58,8 @@ func (b *bench) startManySlots(name string) (*server, error) {
 
 var batchTable = regexp.MustCompile(`(?m)^\[batch\]$`)
 
-// setSlots configures many slots for the site, even if the machine has few cores.
-func setSlots(agentToml string) error {
+// setSlots configures the slots of the site, even if the machine has few cores.
+func setSlots(agentToml string, slots int) error {
 	text, err := os.ReadFile(agentToml)
 	if err != nil {
 		return err

@@ -125,8 +125,11 @@ type server struct {
 
 // dev starts "consort dev" with its data in dir. It is open, because requests through a relay would be a guest's.
 func (b *bench) dev(dir string, args ...string) (*server, error) {
-	return b.serve(dir, append([]string{"dev", "--open", "--data", dir, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0"},
-		args...)...)
+	return b.serve(dir, devArguments(dir, args...)...)
+}
+
+func devArguments(dir string, more ...string) []string {
+	return append([]string{"dev", "--open", "--data", dir, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0"}, more...)
 }
 
 // operator is the token of the operator of a server started by coordinator.
@@ -157,8 +160,13 @@ func configure(dir, hash string, more ...string) ([]string, error) {
 }
 
 func (b *bench) serve(dir string, args ...string) (*server, error) {
+	return startServer(dir, filepath.Join(b.bin, "consort"), args...)
+}
+
+// startServer starts consort, or a program that runs consort.
+func startServer(dir, path string, args ...string) (*server, error) {
 	var line string
-	p, err := b.start(dir, &line, "consort", args...)
+	p, err := startProcess(dir, &line, path, args...)
 	if err != nil {
 		return nil, err
 	}

@@ -71,6 +71,7 @@ func runAsReaper(argv []string) error {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 
 	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
