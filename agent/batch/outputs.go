@@ -2,9 +2,10 @@ package batch
 
 import (
 	_ "embed"
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // FenceFile lets the wrapper skip the files that the code has not touched. With the sticky bit, the agent promises that
@@ -38,7 +39,7 @@ func (p Program) outputsScript() string {
 }
 
 // refusalPrefix matches what sync and dd print before the name of a file.
-var refusalPrefix = regexp.MustCompile(`^\S*(sync|dd): (error syncing |fsync failed for |closing output file )?`)
+var refusalPrefix = lazyregexp.New(`^\S*(sync|dd): (error syncing |fsync failed for |closing output file )?`)
 
 // readRefused returns the first file of the code that could not be written to disk, with the reason, or "".
 func readRefused(dir string) string {

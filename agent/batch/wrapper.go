@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"consort/agent/jobfile"
 	"consort/shared/failpoint"
+	"consort/shared/lazyregexp"
 )
 
 // ErrProgram means that a program cannot be run as described. The error has the reason.
@@ -105,9 +105,9 @@ type Variables struct {
 // killGrace is the time between TERM and KILL when the code has reached its run limit. Tests shorten it.
 var killGrace = failpoint.Shorten(30 * time.Second)
 
-var namesPattern = regexp.MustCompile(`^[A-Za-z_*][A-Za-z0-9_*]*$`)
+var namesPattern = lazyregexp.New(`^[A-Za-z_*][A-Za-z0-9_*]*$`)
 
-var variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
+var variablePattern = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*=`)
 
 func (p Program) check() error {
 	refuse := func(format string, args ...any) error {

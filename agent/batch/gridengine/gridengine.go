@@ -12,13 +12,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Variables are what a code gets from Grid Engine's job.
@@ -85,7 +85,7 @@ func (s *System) explainErrors(ctx context.Context, list []batch.Status) {
 }
 
 // noRecords is the message of qacct if it has found nothing.
-var noRecords = regexp.MustCompile(`job name .* not found`)
+var noRecords = lazyregexp.New(`job name .* not found`)
 
 // History returns what the accounting has about jobs. By default, it has a job up to 15 seconds after its end. It never
 // has one that was deleted while it waited. qacct reads the whole accounting file, so it is called once for all jobs.
@@ -110,7 +110,7 @@ func (s *System) History(ctx context.Context, refs []batch.Ref) (map[batch.Ref]b
 }
 
 // alreadyGone are the messages of qdel for a job that has ended.
-var alreadyGone = regexp.MustCompile(`job.* (does not exist|already in deletion)`)
+var alreadyGone = lazyregexp.New(`job.* (does not exist|already in deletion)`)
 
 // Cancel deletes jobs. Grid Engine sends KILL at once, so the wrapper writes no file exit.
 func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
@@ -141,7 +141,7 @@ func (s *System) checkAccounting(ctx context.Context) batch.Finding {
 	return f
 }
 
-var killsAll = regexp.MustCompile(`(?i)ENABLE_ADDGRP_KILL=(true|1)`)
+var killsAll = lazyregexp.New(`(?i)ENABLE_ADDGRP_KILL=(true|1)`)
 
 // checkKill reports whether qdel reaches the code, which is not in the process group of the wrapper.
 func (s *System) checkKill(ctx context.Context) batch.Finding {

@@ -4,7 +4,6 @@ import (
 	"encoding/xml"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // listing is the output of qstat -xml. It has queue instances with the option -f.
@@ -128,7 +128,7 @@ func parseState(letters string) batch.State {
 	return batch.Queued
 }
 
-var errorLine = regexp.MustCompile(`(?m)^job_number: +(\d+)|^error reason +\d+: +(?:.*?\]: )?(?:error: )?(.*)`)
+var errorLine = lazyregexp.New(`(?m)^job_number: +(\d+)|^error reason +\d+: +(?:.*?\]: )?(?:error: )?(.*)`)
 
 // parseErrors returns why jobs are in the error state, by job number, from the output of qstat -j.
 func parseErrors(out string) map[string]string {
@@ -186,7 +186,7 @@ const (
 	bySignal      = 100
 )
 
-var wallRequest = regexp.MustCompile(`h_rt=(\d+)\b`)
+var wallRequest = lazyregexp.New(`h_rt=(\d+)\b`)
 
 // cause returns why a job ended, from the fields of its record.
 func cause(f map[string]string, ran time.Duration) (cause batch.Cause, reason string) {
@@ -223,7 +223,7 @@ func parseTime(text string) time.Time {
 	return time.Time{}
 }
 
-var amountPattern = regexp.MustCompile(`^(\d+(?:\.\d+)?)([KMGT]?)`)
+var amountPattern = lazyregexp.New(`^(\d+(?:\.\d+)?)([KMGT]?)`)
 
 // parseAmount reads the number at the beginning of a text, such as 0.5s or 23.5G. It returns 0 if there is none.
 func parseAmount(text string) float64 {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Submit submits a job.
@@ -57,12 +57,12 @@ func (s *System) newSettings(ctx context.Context) settings {
 }
 
 var (
-	idLine = regexp.MustCompile(`(?m)^([0-9]+)(\.[0-9]+-[0-9]+:1)?\s*$`) // "17", or "17.1-5:1" for an array
+	idLine = lazyregexp.New(`(?m)^([0-9]+)(\.[0-9]+-[0-9]+:1)?\s*$`) // "17", or "17.1-5:1" for an array
 
 	// noAnswer are messages after which Grid Engine may have the job.
-	noAnswer = regexp.MustCompile(`(?i)commlib|unable to (send|contact)|failed receiving|gdi|time ?out`)
+	noAnswer = lazyregexp.New(`(?i)commlib|unable to (send|contact)|failed receiving|gdi|time ?out`)
 	// notNow are messages for a job that Grid Engine may take later.
-	notNow = regexp.MustCompile(`(?i)jobs are allowed|try again|shutdown|going down`)
+	notNow = lazyregexp.New(`(?i)jobs are allowed|try again|shutdown|going down`)
 )
 
 // submit returns the number of the new job. id is the text from which the job's shell makes its id.
@@ -94,7 +94,7 @@ func (s *System) submit(ctx context.Context, spec batch.Spec, id string, more ..
 }
 
 // notInOwner are the characters that are replaced in the name of an owner.
-var notInOwner = regexp.MustCompile(`[^\w@.-]`)
+var notInOwner = lazyregexp.New(`[^\w@.-]`)
 
 // options returns the options of qsub, except those for resources. A job with checkpoints has no -notify: before a
 // suspension, which loses nothing, that would send USR1 to all of its processes, and so end its workers.

@@ -10,7 +10,6 @@ package htcondor
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Variables are what a code gets from HTCondor's job.
@@ -94,7 +94,7 @@ func (s *System) History(ctx context.Context, refs []batch.Ref) (map[batch.Ref]b
 }
 
 // alreadyGone are the messages of condor_rm for a job that has ended.
-var alreadyGone = regexp.MustCompile(`Job \S+ (not found|already)|find/remove all jobs in cluster`)
+var alreadyGone = lazyregexp.New(`Job \S+ (not found|already)|find/remove all jobs in cluster`)
 
 // Cancel removes jobs. HTCondor sends TERM to the wrapper, and later KILL to all processes.
 func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -37,7 +37,7 @@ const poolName = "pool"
 const noMachine = "no machine in the HTCondor pool has the same FILESYSTEM_DOMAIN as the agent's machine"
 
 // targetPrefix marks an attribute of the machine in the requirements of a job. condor_status needs none.
-var targetPrefix = regexp.MustCompile(`(?i)\bTARGET\.`)
+var targetPrefix = lazyregexp.New(`(?i)\bTARGET\.`)
 
 // listSlots asks for the slots that share the agent's files and meet requirements.
 func listSlots[Slot ad](ctx context.Context, s *System, requirements string) ([]Slot, error) {
@@ -137,7 +137,7 @@ func (s *System) checkFit(ctx context.Context, spec batch.Spec) error {
 	return nil
 }
 
-var sizeWithUnit = regexp.MustCompile(`^(?i)([0-9.]+) *([KMGT])B?$`)
+var sizeWithUnit = lazyregexp.New(`^(?i)([0-9.]+) *([KMGT])B?$`)
 
 // hasDisk returns the term that a slot must meet for a value of request_disk, which is a size or an expression in KiB.
 // Every slot meets an expression that depends on the job.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -33,10 +32,10 @@ var (
 	idLine = lazyregexp.New(`(?m)^([0-9]+)\.0 - [0-9]+\.[0-9]+\s*$`) // the first and the last job
 
 	// noAnswer are messages after which HTCondor may have the job. If the schedd refuses a commit, a reason follows.
-	noAnswer = regexp.MustCompile(`(?i)connect|timed? ?out|CEDAR|find address|Failed to commit[^;]*$|` +
+	noAnswer = lazyregexp.New(`(?i)connect|timed? ?out|CEDAR|find address|Failed to commit[^;]*$|` +
 		`Failed (to set|to queue|submission)`)
 	// notNow are messages for a job that HTCondor may take later.
-	notNow = regexp.MustCompile(`(?i)MAX_JOBS_|Failed to create (cluster|proc)|authenticat|disabled`)
+	notNow = lazyregexp.New(`(?i)MAX_JOBS_|Failed to create (cluster|proc)|authenticat|disabled`)
 )
 
 // SubmitArray submits a cluster of jobs. One of the size 1 is a single job.

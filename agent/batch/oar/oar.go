@@ -8,7 +8,6 @@ package oar
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -123,7 +122,7 @@ func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
 }
 
 // gone is the message of oardel for a job that is unknown or has ended. It continues with the other jobs.
-var gone = regexp.MustCompile(`Cannot frag`)
+var gone = lazyregexp.New(`Cannot frag`)
 
 // Check reports whether OAR's commands are there and answer, and whether memory can be reserved.
 func (s *System) Check(ctx context.Context) []batch.Finding {

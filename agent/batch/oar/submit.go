@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,9 +126,9 @@ var (
 	idLine = lazyregexp.New(`(?m)^OAR_JOB_ID=([1-9][0-9]{0,9})$`) // a refused job has a negative one
 
 	// noAnswer are messages after which OAR may have the job.
-	noAnswer = regexp.MustCompile(`(?i)DBD::|connect|timed out`)
+	noAnswer = lazyregexp.New(`(?i)DBD::|connect|timed out`)
 	// notNow are messages for a job that OAR may take later. Each site writes its own admission rules.
-	notNow = regexp.MustCompile(`(?i)more than \d+ .*jobs|too many .*jobs|maintenance|try again`)
+	notNow = lazyregexp.New(`(?i)more than \d+ .*jobs|too many .*jobs|maintenance|try again`)
 )
 
 // submittedIDs returns the ids that oarsub printed. They count even if it failed, because it could not reach the server

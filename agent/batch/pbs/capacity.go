@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -90,7 +90,7 @@ func nodesOf(queue attributes, nodes []attributes) []attributes {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n attributes) bool { return n["queue"] != name })
 }
 
-var outOfOrder = regexp.MustCompile(`(?i)down|offline|unknown|stale|unresolvable|maintenance`)
+var outOfOrder = lazyregexp.New(`(?i)down|offline|unknown|stale|unresolvable|maintenance`)
 
 // hostsOf adds up the vnodes of each machine that are in operation, because a chunk of a job can use several of them.
 // A host may keep its memory or its GPUs in a vnode without cores.

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -45,7 +45,7 @@ func limitsOf(resource, user string, server, queue attributes) []string {
 	return limits
 }
 
-var entityLimit = regexp.MustCompile(`\[\s*([ougp]):\s*([^=\s]+)\s*=\s*(\w+)\s*\]`)
+var entityLimit = lazyregexp.New(`\[\s*([ougp]):\s*([^=\s]+)\s*=\s*(\w+)\s*\]`)
 
 // limitsFor returns the limits in a text such as "[u:PBS_GENERIC=4],[o:PBS_ALL=64]" that apply to a user for certain.
 // The group and the project of a job are not known here, so their limits count only if there is no exception.
@@ -71,7 +71,7 @@ func limitsFor(user, text string) (limits []string) {
 
 // overSum is the message for a job that would bring the queued jobs over a limit on a resource. It is the same whether
 // other jobs are in the way, or this one is too large by itself.
-var overSum = regexp.MustCompile(`would exceed (.*)limit on resource`)
+var overSum = lazyregexp.New(`would exceed (.*)limit on resource`)
 
 // submitWithinLimits submits a job. It refuses one that is over a limit by itself, because waiting would not help.
 func (s *System) submitWithinLimits(ctx context.Context, spec batch.Spec) (string, error) {

@@ -2,7 +2,6 @@ package pbs
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -137,7 +136,7 @@ const (
 )
 
 // preempted are comments of preempted jobs. With preempt_order = D, the scheduler deletes a job as a person would.
-var preempted = regexp.MustCompile(`(?i:preempt)|terminated by Scheduler@`)
+var preempted = lazyregexp.New(`(?i:preempt)|terminated by Scheduler@`)
 
 func (j job) record() batch.Record {
 	s := j.status()

@@ -16,12 +16,12 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"slices"
 	"sync/atomic"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Variables are what a code gets from PBS. mpiexec needs them to start processes on the other nodes of the job. The
@@ -55,7 +55,7 @@ func New() (*System, error) {
 // maxRefs is the greatest number of jobs in one command.
 const maxRefs = 500
 
-var idPattern = regexp.MustCompile(`^[0-9]+$`)
+var idPattern = lazyregexp.New(`^[0-9]+$`)
 
 // Queue returns the jobs of the agent's account. That needs two commands: the short list cuts names off, and the full
 // one cannot select a user.
@@ -119,7 +119,7 @@ func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
 }
 
 // gone are messages about a job that has ended. The command continues with the other jobs.
-var gone = regexp.MustCompile(`(?i)unknown job id|job has finished|invalid for state of job`)
+var gone = lazyregexp.New(`(?i)unknown job id|job has finished|invalid for state of job`)
 
 // unknownJob is the exit code for a job that the server does not have.
 const unknownJob = 153

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"consort/agent/batch"
@@ -91,9 +90,9 @@ var (
 	idLine = lazyregexp.New(`(?m)^([0-9]+)(\.\S+)?\s*$`) // "ID.SERVER"
 
 	// noAnswer are messages after which PBS may have the job.
-	noAnswer = regexp.MustCompile(`(?i)connect|communicat|timed out|end of file|end of message|protocol`)
+	noAnswer = lazyregexp.New(`(?i)connect|communicat|timed out|end of file|end of message|protocol`)
 	// notNow are messages for a job that PBS may take later.
-	notNow = regexp.MustCompile(`(?i)would exceed|maximum number of jobs|not enabled|shutting down|maintenance|` +
+	notNow = lazyregexp.New(`(?i)would exceed|maximum number of jobs|not enabled|shutting down|maintenance|` +
 		`authenticat|credential`)
 )
 

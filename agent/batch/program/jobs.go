@@ -3,11 +3,11 @@ package program
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 )
 
 // User returns the name of the agent's account. A static program cannot look it up in LDAP, and USER may be wrong.
@@ -24,7 +24,7 @@ const maxCancels = 500
 
 // CancelByID implements batch.System.Cancel by a command whose arguments are ids. alreadyGone matches the messages with
 // which it fails if one of the jobs has ended.
-func (r Runner) CancelByID(ctx context.Context, name string, refs []batch.Ref, alreadyGone *regexp.Regexp) error {
+func (r Runner) CancelByID(ctx context.Context, name string, refs []batch.Ref, alreadyGone *lazyregexp.Regexp) error {
 	for some := range slices.Chunk(refs, maxCancels) {
 		var ids []string
 		for _, ref := range some {

@@ -11,7 +11,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 )
 
 const (
@@ -154,7 +154,7 @@ func (m *messages) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-var colour = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
+var colour = lazyregexp.New(`\x1b\[[0-9;?]*[A-Za-z]`)
 
 // WithoutColours removes the control sequences for terminals from a text.
 func WithoutColours(text string) string { return colour.ReplaceAllString(text, "") }

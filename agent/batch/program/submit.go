@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"consort/agent/batch"
@@ -40,7 +39,7 @@ func Reject(err error) error {
 
 // SubmitError returns the meaning of the answer of a submit command that has printed no job id. noAnswer matches the
 // messages after which the batch system may have the job. notNow matches those for a job that it may take later.
-func (a Answer) SubmitError(noAnswer, notNow *regexp.Regexp) error {
+func (a Answer) SubmitError(noAnswer, notNow *lazyregexp.Regexp) error {
 	kind := batch.ErrRejected
 	switch {
 	case a.Err == nil:

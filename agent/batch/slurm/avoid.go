@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // AvoidsNodes implements batch.Avoider.
@@ -35,9 +35,9 @@ func excluded(spec batch.Spec) (string, error) {
 }
 
 var (
-	comments = regexp.MustCompile(`#.*`)
+	comments = lazyregexp.New(`#.*`)
 	// notWaiting are the messages of scontrol for a job that has started or ended. It continues with the other jobs.
-	notWaiting = regexp.MustCompile(`no longer pending|already finished|Invalid job id`)
+	notWaiting = lazyregexp.New(`no longer pending|already finished|Invalid job id`)
 )
 
 // Redirect implements batch.Redirector. It changes whole arrays, which Slurm would otherwise split into their members.

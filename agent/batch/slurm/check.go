@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -74,7 +74,7 @@ func (s *System) addVersion(ctx context.Context, f *batch.Finding) {
 }
 
 // versionLine finds the version among the lines of a site's script.
-var versionLine = regexp.MustCompile(`(?m)^slurm\S* \d\S*`)
+var versionLine = lazyregexp.New(`(?m)^slurm\S* \d\S*`)
 
 const accountingOff = "accounting storage is disabled"
 

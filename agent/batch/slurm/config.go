@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/lazyregexp"
 )
 
 // Config configures a System. The zero value is usable.
@@ -40,11 +40,11 @@ const (
 )
 
 var (
-	clusterPattern  = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
-	variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	clusterPattern  = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
+	variablePattern = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 	// reservedVariable matches the variables that change what the agent sets itself, or the output that it reads.
-	reservedVariable = regexp.MustCompile(`^(TZ|LC_ALL|SLURM_(TIME_FORMAT|BITSTR_LEN)|S(QUEUE|INFO|ACCT|CANCEL)_\w+|` +
+	reservedVariable = lazyregexp.New(`^(TZ|LC_ALL|SLURM_(TIME_FORMAT|BITSTR_LEN)|S(QUEUE|INFO|ACCT|CANCEL)_\w+|` +
 		`SBATCH_(ARRAY_INX|ERROR|EXPORT|GET_USER_ENV|GPUS\w*|GRES|INPUT|JOB_NAME|MEM_PER_\w+|(NO_)?REQUEUE|OPEN_MODE|` +
 		`OUTPUT|TIMELIMIT|WAIT))$`)
 

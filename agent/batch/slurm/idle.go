@@ -2,12 +2,12 @@ package slurm
 
 import (
 	"context"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -15,12 +15,12 @@ import (
 const idleFormat = "PartitionName:0|,StateLong:0|,CPUsState:0|,Memory:0|,AllocMem:0|,Gres:0|,GresUsed:0|"
 
 // idleLine matches idleFormat. The CPUs are allocated, idle, other and total.
-var idleLine = regexp.MustCompile(
+var idleLine = lazyregexp.New(
 	`(?m)^([^|\n]+)\|([^|\n]+)\|(\d{1,5})/\d+/\d+/(\d{1,5})\|(\d{1,9})\|(\d{1,9})\|([^|\n]*)\|([^|\n]*)\|`)
 
 // takesJobs matches the states of nodes whose free part a new job can get, also after Slurm has switched them on. The
 // mark "-" is missing: such a node is planned for another job.
-var takesJobs = regexp.MustCompile(`^(idle|mixed|allocated|completing)[~#+]*$`)
+var takesJobs = lazyregexp.New(`^(idle|mixed|allocated|completing)[~#+]*$`)
 
 // nodeUse is a node with what its jobs have reserved.
 type nodeUse struct {

@@ -3,12 +3,12 @@ package slurm
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 )
 
 // layout is how a cluster is configured. It is not changed after it was read.
@@ -152,7 +152,7 @@ func parseFields(fields []string) record {
 	return r
 }
 
-var configLine = regexp.MustCompile(`(?m)^(\w+) *= (.*)$`)
+var configLine = lazyregexp.New(`(?m)^(\w+) *= (.*)$`)
 
 func parseConfig(out string) record {
 	r := record{}

@@ -2,9 +2,10 @@ package slurm
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"consort/shared/lazyregexp"
 )
 
 // reserved are options of sbatch that the agent sets itself, or with which it could not follow its jobs.
@@ -21,7 +22,7 @@ var flags = []string{
 	"contiguous", "exclusive", "nice", "no-kill", "overcommit", "oversubscribe", "reboot", "spread-job", "use-min-nodes",
 }
 
-var optionPattern = regexp.MustCompile(`^--([a-z][a-z0-9-]+)(=.+)?$`)
+var optionPattern = lazyregexp.New(`^--([a-z][a-z0-9-]+)(=.+)?$`)
 
 // CheckOptions returns an error if a list of options cannot be added to those of sbatch. See batch.Placement.
 func CheckOptions(options []string) error {

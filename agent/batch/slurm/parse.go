@@ -2,7 +2,6 @@ package slurm
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,7 +59,7 @@ func checkQueue(out string) error {
 	return nil
 }
 
-var isState = regexp.MustCompile(`^[A-Z_]{3,}$`).MatchString
+var isState = lazyregexp.New(`^[A-Z_]{3,}$`).MatchString
 
 func parseQueue(out string) []batch.Status {
 	var list []batch.Status

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -78,7 +78,7 @@ func newPartition(f []string) partition {
 // operating are the states of nodes that run jobs now or soon. Marks after the state show details, such as "~" for a
 // node that is switched off until it is needed, and "+" for one on which a job is ending. With "*", the node does not
 // answer.
-var operating = regexp.MustCompile(`^(idle|mixed|allocated|completing|planned|reserved|blocked)[~#%^@$!+-]*$`)
+var operating = lazyregexp.New(`^(idle|mixed|allocated|completing|planned|reserved|blocked)[~#%^@$!+-]*$`)
 
 // parseNodeGroup reads state, number, and cores, MB and generic resources of each node. "4+" means at least 4.
 func parseNodeGroup(f []string) (g nodeGroup, ok bool) {
@@ -94,8 +94,8 @@ func parseNodeGroup(f []string) (g nodeGroup, ok bool) {
 }
 
 var (
-	sockets    = regexp.MustCompile(`\([^)]*\)`)
-	gpuPattern = regexp.MustCompile(`^gpu(?::([^:]+))??(?::no_consume)?:([0-9]{1,4})$`)
+	sockets    = lazyregexp.New(`\([^)]*\)`)
+	gpuPattern = lazyregexp.New(`^gpu(?::([^:]+))??(?::no_consume)?:([0-9]{1,4})$`)
 )
 
 // parseGPUs returns the number of GPUs of each type in a list such as "gpu:a100:4(S:0-1),gpu:v100:2,license:1".

@@ -3,11 +3,11 @@ package slurm
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -33,7 +33,7 @@ var (
 	gpusOptions   = []string{gpusPerTask, gpusAsGRES, gpusPerNode}
 
 	// --gpus-per-task has no form with a type: in Slurm 22.05, srun then gives the tasks no GPU.
-	gpusOptionPattern = regexp.MustCompile(`^(--gpus-per-task|--gres(=gpu:[\w.+-]+)?|--gpus-per-node(=[\w.+-]+)?)$`)
+	gpusOptionPattern = lazyregexp.New(`^(--gpus-per-task|--gres(=gpu:[\w.+-]+)?|--gpus-per-node(=[\w.+-]+)?)$`)
 )
 
 func typedGPUsOptions(gpuType string) []string {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -138,25 +137,27 @@ func longestWall(partitions []partition) string {
 	return strconv.Itoa(int(longest / time.Minute))
 }
 
+const failedText = `Batch job submission failed|allocation failure`
+
 var (
 	idPattern = lazyregexp.New(`^[0-9]+`)
-	idLine    = regexp.MustCompile(`(?m)^[ \t]*([0-9]+)(;\S+)?\s*$`) // "ID" or "ID;CLUSTER"
-	idWords   = regexp.MustCompile(`Submitted batch job ([0-9]+)\b`)
+	idLine    = lazyregexp.New(`(?m)^[ \t]*([0-9]+)(;\S+)?\s*$`) // "ID" or "ID;CLUSTER"
+	idWords   = lazyregexp.New(`Submitted batch job ([0-9]+)\b`)
 
 	// failed matches a refusal of sbatch, also if a script around it ends with exit code 0.
-	failed = regexp.MustCompile(`Batch job submission failed|allocation failure`)
+	failed = lazyregexp.New(failedText)
 
 	// slurmsVerdict matches Slurm's own words in a refusal. Only these are interpreted, because a site's banner or filter
 	// can have any word, such as "maintenance".
-	slurmsVerdict = lazyregexp.New(`(?:` + failed.String() + `)[^;]*|\b(?:QOS|Assoc|MaxSubmit)\w+`)
+	slurmsVerdict = lazyregexp.New(`(?:` + failedText + `)[^;]*|\b(?:QOS|Assoc|MaxSubmit)\w+`)
 
 	// noAnswer are messages after which Slurm may have the job.
-	noAnswer = regexp.MustCompile(`(?i)timed out|no answer after|unable to contact|zero bytes|connect|communicat|` +
+	noAnswer = lazyregexp.New(`(?i)timed out|no answer after|unable to contact|zero bytes|connect|communicat|` +
 		`send failure|receive failure`)
 
 	// notNow are messages for a job that Slurm may take later. The message for a limit on the number of jobs has the
 	// same last line as that for a job that is too large. The line before it has the name of the limit.
-	notNow = regexp.MustCompile(`(?i)Submit\w*Limit|MaxSubmitJobs|retrying|inactive or drain|not available now|` +
+	notNow = lazyregexp.New(`(?i)Submit\w*Limit|MaxSubmitJobs|retrying|inactive or drain|not available now|` +
 		`down, drained or reserved|maintenance|standby|disabled|authentication|munge`)
 )
 
@@ -167,7 +168,7 @@ func submittedID(out string) string {
 	return cmp.Or(lastMatch(idWords, out), lastMatch(idLine, out))
 }
 
-func lastMatch(pattern *regexp.Regexp, text string) string {
+func lastMatch(pattern *lazyregexp.Regexp, text string) string {
 	all := pattern.FindAllStringSubmatch(text, -1)
 	if len(all) == 0 {
 		return ""

@@ -3,11 +3,11 @@ package slurm
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"consort/agent/batch"
+	"consort/shared/lazyregexp"
 )
 
 // warning returns what a job with checkpoints needs to get its signal when a preemption begins.
@@ -74,7 +74,7 @@ func (c configuration) signalsAllProcesses() bool {
 	return tracker != "" && tracker != "proctrack/cgroup" || c.signalsChildren
 }
 
-var signalsChildrenLine = regexp.MustCompile(`(?im)^[^#\n]*\bSignalChildrenProcesses\s*=\s*"?(yes|up|true|1)\b`)
+var signalsChildrenLine = lazyregexp.New(`(?im)^[^#\n]*\bSignalChildrenProcesses\s*=\s*"?(yes|up|true|1)\b`)
 
 // signalsChildren reads cgroup.conf next to a slurm.conf, or else the copy of a machine without a configuration.
 func signalsChildren(confFile string) bool {
