@@ -18,6 +18,16 @@ func (a *attempt) failSync(t *testing.T, path, reason string) {
 	}, a.shell)
 }
 
+func TestKilledSyncIsNoSuccess(t *testing.T) {
+	shells(t, func(t *testing.T, shell []string) {
+		a := newAttempt(t, shell, "sh", "-c", "echo result >answer")
+		a.failSync(t, filepath.Join(a.dir, "work/answer"), "EIO:signal=KILL")
+		if got := a.run(t).Problem(); !strings.Contains(got, "status 137") {
+			t.Errorf("the problem is %q, want the status of the killed sync", got)
+		}
+	})
+}
+
 // TestRefusedFiles: a job fails if the disk refuses one of its files, and only then.
 func TestRefusedFiles(t *testing.T) {
 	const script = `mkdir sub; echo result >"sub/an answer"; echo x >../home/cache; echo x >../other; echo x >locked

@@ -13,6 +13,7 @@ sync_below() {
 	# shellcheck disable=SC2086 # no words without a fence
 	list=$(find "$@" \( -type d -o -type f ${fence:+-cnewer} ${fence:+"$fence"} \) \
 		\( -path "*$newline*" -exec "$sync" {} \; -o -print \))
+	[ "$?" -lt 124 ] || return 124
 	[ -z "$along" ] || cd "$dir" || return
 	IFS=$newline
 	set -f
@@ -29,6 +30,8 @@ sync_below() {
 refused_files() {
 	cd / || return
 	lines=$(sync_below "$@" 2>&1)
+	ended=$?
+	[ "$ended" -lt 124 ] || lines="sync has ended with the status $ended" # it was killed, or could not start
 	case $lines in
 	'') return ;;
 	*'ignoring all arguments'*) # coreutils before 8.24

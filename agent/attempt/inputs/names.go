@@ -91,6 +91,9 @@ const maxInputsFile = 128 << 20
 // PathsByName returns definition.WorkFolder.Placed. The code can change jobdir.InputsFile, but so it can its outputs.
 func PathsByName(j *job.Job, d *definition.Definition) map[string][]string {
 	isInput := func(o definition.Output) bool { return d.Input(o.NameFrom) != nil }
+	if len(j.Lease.Inputs) == 0 { // the wrapper does not write an empty list to disk
+		return nil
+	}
 	if !d.HasInputInWorkFolder() && !slices.ContainsFunc(d.Outputs, isInput) {
 		return nil
 	}
