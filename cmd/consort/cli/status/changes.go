@@ -87,7 +87,12 @@ func (p *Project) deletedOutputs(t *task) []string {
 // deletionHints says how to do without the deleted outputs.
 func (p *Project) deletionHints(shell Shell) []string {
 	for _, t := range p.tasks {
-		if deleted := p.deletedOutputs(t); t.isIntact && len(deleted) > 0 {
+		deleted := p.deletedOutputs(t)
+		if len(deleted) > 1 && len(deleted) == len(t.files) && t.state != Failed {
+			return []string{"All outputs of " + title(t.done) + " are deleted. If you no longer need that command, run: " +
+				"consort status --forget " + shell.quote(p.shown(deleted[0]))}
+		}
+		if t.isIntact && len(deleted) > 0 {
 			return []string{"If you no longer need a missing output, dismiss that file or its directory, as in: " +
 				"consort status --ignore " + shell.quote(p.shown(deleted[0]))}
 		}
@@ -121,6 +126,8 @@ func (p *Project) addSnapshots(t *task) {
 var (
 	objectTypes = []string{".o", ".obj"}
 	buildTypes  = []string{".o", ".obj", ".lo", ".mod", ".smod", ".d", ".gch", ".pch", ".a", ".la"}
+
+	dependencyList = lazyregexp.New(`(?i)^(make(file)?)?\.?dep(s|ends?|endencies)?(\.mk)?$`) // as in Makedepend
 )
 
 // buildFiles returns what a compiler has written on the way to a program or a library. No site observes the reads of a
@@ -132,7 +139,7 @@ func (t *task) buildFiles() (paths []string) {
 			ext := filepath.Ext(path)
 			hasObject = hasObject || slices.Contains(objectTypes, ext)
 			hasLibrary = hasLibrary || ext == ".a"
-			if slices.Contains(buildTypes, ext) {
+			if IsBuildFile(path) {
 				paths = append(paths, path)
 			} else {
 				hasProgram = true

@@ -16,7 +16,15 @@ import (
 func (p *Project) HasOldSource(ctx context.Context, disk *history.Disk, path, id string) bool {
 	p.disk = disk
 	maker := p.taskOf(path, id)
-	if maker == nil || p.changedSource(ctx, maker.done) == "" {
+	if maker == nil {
+		return false
+	}
+	outputs := []string{path}
+	if path == "" {
+		outputs = maker.files
+	}
+	isChanged := func(output string) bool { return p.changedSourceOf(ctx, maker.done, output) != "" }
+	if p.changedSource(ctx, maker.done) == "" && !slices.ContainsFunc(outputs, isChanged) {
 		return false
 	}
 
@@ -26,7 +34,8 @@ func (p *Project) HasOldSource(ctx context.Context, disk *history.Disk, path, id
 		}
 		p.propagate()
 	}
-	return maker.state == Outdated || maker.state == MaybeOutdated
+	hasOldLines := slices.ContainsFunc(maker.withOldLines, func(output string) bool { return slices.Contains(outputs, output) })
+	return maker.state == Outdated || maker.state == MaybeOutdated || hasOldLines
 }
 
 // UnbuiltEdits returns the warnings of a Report about edits that make has ignored in the steps that lead to a result.
@@ -80,4 +89,6 @@ func (p *Project) taskOf(path, id string) *task {
 }
 
 // IsBuildFile reports whether a name is that of a file which a compiler writes on the way to a program.
-func IsBuildFile(path string) bool { return slices.Contains(buildTypes, filepath.Ext(path)) }
+func IsBuildFile(path string) bool {
+	return slices.Contains(buildTypes, filepath.Ext(path)) || dependencyList.MatchString(filepath.Base(path))
+}

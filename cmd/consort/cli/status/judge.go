@@ -33,6 +33,8 @@ type verdict struct {
 	lacked   []string // these outputs
 	isIntact bool     // all other outputs are up to date
 
+	withOldLines []string // outputs, see appended.go
+
 	assumption string // under which it is up to date, see blind.go
 }
 

@@ -24,7 +24,10 @@ func (p *Project) changedSource(ctx context.Context, s *history.Step) string {
 
 	files := p.inputsOf(s)
 	for _, path := range slices.Sorted(maps.Keys(files)) {
-		changed := p.changedSource(ctx, p.origin(s, path, files[path]))
+		if p.onlyAppends(s, files[path]) {
+			continue
+		}
+		changed := p.changedSourceOf(ctx, p.origin(s, path, files[path]), path)
 		if changed == "" && p.hasChanged(ctx, s, path, files[path]) {
 			changed = path
 		}
@@ -49,6 +52,7 @@ func (p *Project) hasChanged(ctx context.Context, s *history.Step, path string, 
 
 func (p *Project) judgeLineage(ctx context.Context, t *task) {
 	for _, in := range t.inputs {
+		p.inheritOldLines(t, in)
 		isOfEarlierRun := in.maker == nil || slices.Contains(in.maker.leftover, p.withoutLinks(in.path))
 		if isOfEarlierRun && in.Writers != nil && p.compare(ctx, in.path, in.Input) == history.Same {
 			p.judgeKept(ctx, t, in.path, p.origin(t.done, in.path, in.Input))
@@ -57,6 +61,10 @@ func (p *Project) judgeLineage(ctx context.Context, t *task) {
 
 	for _, in := range t.usedUp {
 		if in.maker != nil && in.maker.hasWritten(p.withoutLinks(in.path)) {
+			continue
+		}
+		if p.onlyAppends(t.done, in.Input) {
+			p.judgeAppended(ctx, t, in)
 			continue
 		}
 		isStale := p.judgeKept(ctx, t, in.path, p.origin(t.done, in.path, in.Input))
@@ -84,14 +92,11 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
 		return false
 	}
-	source := p.changedSource(ctx, origin)
+	source := p.changedSourceOf(ctx, origin, path)
 	if source == "" {
 		return false
 	}
-	reason := fmt.Sprintf("%s has data from before %s changed", p.shown(path), p.shown(source))
-	if source == path {
-		reason = p.shown(path) + " has data from an outdated version of itself"
-	}
+	reason := p.oldDataReason(path, source)
 	if !exists(path) {
 		t.outdate(t.doubt(), reason)
 		return false
@@ -105,6 +110,13 @@ func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *h
 		p.isExplained[t.obstacle] = true // by warnOfStaleFiles
 	}
 	return true
+}
+
+func (p *Project) oldDataReason(path, source string) string {
+	if source == path {
+		return p.shown(path) + " has data from an outdated version of itself"
+	}
+	return fmt.Sprintf("%s has data from before %s changed", p.shown(path), p.shown(source))
 }
 
 func (p *Project) warnOfStaleFiles() {

@@ -7,6 +7,7 @@
 //   - edits.go: outputs that the user has edited
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
+//   - appended.go: files to which each run only appends
 //   - blind.go: the files that a job may have read, and that no other rule compares
 //   - onlynode.go: edits of files that only the job's node is known not to have read
 //   - failures.go: commands that may fail again
@@ -157,7 +158,7 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 	case t.isIntact:
 		entries = p.lackingEntries(t)
 	case t.done != nil:
-		e := p.entry(t.done, p.shownFiles(t), t.state, t.reason)
+		e := p.entry(t.done, without(p.shownFiles(t), p.oldLinesApart(t)), t.state, t.reason)
 		if t.state == UpToDate {
 			e.Reason = cmp.Or(e.Reason, t.assumption)
 		}
@@ -169,7 +170,8 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 		}
 	}
 
-	var stale, left []string
+	stale := p.oldLinesApart(t)
+	var left []string
 	for _, path := range t.leftover {
 		if p.stale[path] != "" {
 			stale = append(stale, path)
@@ -177,7 +179,7 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 			left = append(left, path)
 		}
 	}
-	if stale != nil {
+	if len(stale) > 0 {
 		entries = append(entries, p.entry(p.makerOf(stale[0]), stale, MaybeOutdated, p.stale[stale[0]]))
 	}
 	if left != nil {
@@ -197,9 +199,13 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 // lackingEntries keeps the deleted and edited outputs of a task apart from its correct ones.
 func (p *Project) lackingEntries(t *task) []Entry {
 	lacked := slices.Compact(slices.Sorted(slices.Values(t.lacked)))
-	entries := []Entry{p.entry(t.done, lacked, t.state, t.reason)}
+	reason := t.reason
+	if len(lacked) > 1 && slices.Equal(lacked, p.deletedOutputs(t)) {
+		reason = fmt.Sprintf("%d outputs are missing", len(lacked))
+	}
+	entries := []Entry{p.entry(t.done, lacked, t.state, reason)}
 
-	others := slices.DeleteFunc(slices.Clone(t.files), func(path string) bool {
+	others := slices.DeleteFunc(without(t.files, p.oldLinesApart(t)), func(path string) bool {
 		_, isLacked := slices.BinarySearch(lacked, path)
 		return isLacked || !exists(path)
 	})
@@ -207,6 +213,10 @@ func (p *Project) lackingEntries(t *task) []Entry {
 		entries = append(entries, p.entry(t.done, others, UpToDate, t.assumption))
 	}
 	return entries
+}
+
+func without(paths, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return slices.Contains(others, path) })
 }
 
 func (p *Project) entry(s *history.Step, paths []string, state State, reason string) Entry {
