@@ -162,6 +162,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 		}
 	}
 	r.warnOfUnbuiltEdits(ctx, job, origin)
+	r.warnOfMissingGit(job, origin)
 	r.explainFailure(ifFailed(job), origin)
 	if r.python != nil && job.Phase != string(uws.Archived) { // Python reports a failure of the script itself
 		return nil

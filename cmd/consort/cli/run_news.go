@@ -87,6 +87,24 @@ func (r *scriptRun) warnOfUnbuiltEdits(ctx context.Context, job *userapi.Job, or
 	}
 }
 
+// warnOfMissingGit is for the builds that ask git for their version, and succeed without an answer.
+func (r *scriptRun) warnOfMissingGit(job *userapi.Job, origin *receive.Origin) {
+	if job.Phase != string(uws.Completed) || origin.InPlace != "" || !joblog.HasGitError(r.logTail.String()) {
+		return
+	}
+	if git, isLeftOut := gitOf(origin); isLeftOut {
+		r.news.Warnf("Warning: the job has called git, but did not get the repository. If its outputs should name the "+
+			"version, add %s, which uploads the whole history.", withOptions([]string{git}))
+	}
+}
+
+// gitOf returns the path of the project's repository, and whether it exists but was not uploaded.
+func gitOf(origin *receive.Origin) (git string, isLeftOut bool) {
+	git = path.Join(origin.Top(), ".git")
+	_, isSent := origin.Sent[git]
+	return git, !isSent && origin.Dir().Exists(git)
+}
+
 // ifFailed returns a job if its script has failed, and otherwise nil.
 func ifFailed(job *userapi.Job) *userapi.Job {
 	if job.Phase == string(uws.Error) && job.Error != nil && job.Error.Class == string(definition.ClassUser) {
@@ -107,9 +125,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 
 	dir := origin.Dir()
 	log := string(pathsOfJob(origin).Replace([]byte(r.logTail.String() + "\n" + job.Error.Message)))
-	git := path.Join(origin.Top(), ".git")
-	_, hasGit := origin.Sent[git]
-	isGitLeftOut := !hasGit && dir.Exists(git)
+	git, isGitLeftOut := gitOf(origin)
 
 	isSilent := r.logTail.String() == "" && r.asked.Sweep == ""
 	lacking := joblog.Lacking(log, dir, origin.Sent, origin.HasDelivered)

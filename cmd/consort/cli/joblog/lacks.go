@@ -58,6 +58,11 @@ func LacksFile(log string) bool { return missesFile.MatchString(log) }
 // LacksGit reports whether a log complains that the job is in no git repository.
 func LacksGit(log string) bool { return missesGit.MatchString(log) }
 
+// HasGitError is LacksGit for the log of a successful job, where only git's own words count.
+func HasGitError(log string) bool {
+	return strings.Contains(strings.ToLower(log), "fatal: not a git repository")
+}
+
 // Lacking returns the paths of the project that a log complains of, and that the job has not got although they exist
 // here. A directory stands for its files if the job has got none of them. sent has the job's files by their paths, with
 // "" for a directory. isOutput reports whether the job itself has written a path.

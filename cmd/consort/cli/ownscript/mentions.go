@@ -55,7 +55,7 @@ func (s *Script) mentionedAmong(paths []string) map[string]bool {
 	mentioned := map[string]bool{}
 	patterns := map[string][]string{} // by directory
 	for i, p := range paths {
-		isMentioned := i < mostByName && s.isMentionedAsPath(p)
+		isMentioned := i < mostByName && s.isMentionedAsPath(p) && s.mentionsDirectoryOf(p)
 		for part := range project.WithFolders(p) {
 			dir := path.Dir(part)
 			if _, isKnown := patterns[dir]; !isKnown {
@@ -71,6 +71,12 @@ func (s *Script) mentionedAmong(paths []string) map[string]bool {
 		}
 	}
 	return mentioned
+}
+
+// mentionsDirectoryOf keeps paper/fig.pdf apart from the script's own fig.pdf.
+func (s *Script) mentionsDirectoryOf(p string) bool {
+	dir := path.Dir(p)
+	return dir == "." || path.Base(dir) == ".." || s.isMentionedAsPath(dir)
 }
 
 // isOverwritten reports whether the script redirects its output into a file.

@@ -200,7 +200,7 @@ func (w *walk) addContent(dir string, why Reason, above []fs.FileInfo) error {
 			continue
 		}
 		if e.Type() == fs.ModeSymlink && w.Exists(p) {
-			w.remark("Symbolic links are followed, and their targets are uploaded", p)
+			w.remarks.Add(news.Aside("Symbolic links are followed, and their targets are uploaded"), p)
 			w.links = append(w.links, p)
 		}
 		if err := w.add(p, why, above); err != nil {
