@@ -221,7 +221,7 @@ func TestStatusWithUnknownReads(t *testing.T) {
 	u := newSiteOwner(t)
 	u.ok("mkdir ~/jobs")
 	u.enrolOwnSite("--batch local --work ~/jobs/work")
-	u.startOwnSite("unshare -m sh -ec 'mount -t tmpfs -o noatime,size=20G tmpfs ~/jobs; exec " + runOwnAgent + "'")
+	u.startOwnSite("unshare -m sh -ec 'mount -t tmpfs -o noatime,noexec,size=20G tmpfs ~/jobs; exec " + runOwnAgent + "'") // no watcher either
 
 	const run = "consort run -q --memory 200MiB "
 	u.ok(`mkdir data; echo 1 >data/a.dat; echo n >notes.md
