@@ -3,8 +3,10 @@ package crate
 import (
 	"context"
 	"io"
+	"maps"
 	"strings"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/makefile"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/script"
@@ -28,13 +30,30 @@ func (e *Export) markPrerequisites(ctx context.Context) error {
 			return err
 		}
 		needed := rules.Needs(p.written.sorted(), p.written)
+		checked := p.checkedByMake(rules)
 		for _, f := range p.files {
 			name := f.inJob()
 			isMissing := f.whyNot == unread && !f.isReplaced && !isPublished[f.Name+f.SHA256]
 			f.isPrerequisite = isMissing && needed[name] && !p.written[name]
+			f.isOfOtherGoal = isMissing && checked[name]
 		}
 	}
 	return nil
+}
+
+// checkedByMake returns the sources of all goals of a job's command, also of the goals that were up to date.
+func (p *sentProject) checkedByMake(rules makefile.Set) map[string]bool {
+	command := history.Step{Kind: history.Run, Words: strings.Fields(p.script.Line)}
+	if !command.IsMake() {
+		return nil
+	}
+	isSent := map[string]bool{}
+	for _, f := range p.files {
+		isSent[f.inJob()] = true
+	}
+	sources := rules.Needs(rules.Goals(".", command.Words[1:]), isSent)
+	maps.DeleteFunc(sources, func(name string, _ bool) bool { return len(rules.Needs([]string{name}, isSent)) > 0 })
+	return sources
 }
 
 // inJob returns the path of a file from the working directory of its script.

@@ -31,6 +31,7 @@ type sentFile struct {
 	isReplaced bool // see userapi.GroupFile.Replaced
 
 	isPrerequisite bool // unread, but make needs it
+	isOfOtherGoal  bool // likewise, but for a target that the job has not built
 }
 
 func (f *entry) listed() filelist.Entry {

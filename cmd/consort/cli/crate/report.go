@@ -154,6 +154,10 @@ func (e *Export) reportUnread() {
 	}
 	e.Report.Unread = e.reportPrivate(e.Notef, reason, e.namesWhere(isReported))
 
+	sayNames(e.Warnf, "Warning: readers cannot run make without these left-out files, which its other targets need; "+
+		"add them with --with, or repeat the step with only the targets that you want to publish",
+		e.namesWhere(func(f *entry) bool { return f.isOfOtherGoal && f.whyNot == unread }))
+
 	isLeftOut := e.onlyFor(privateReasons...)
 	e.Report.Named = e.namesWhere(func(f *entry) bool { return isLeftOut(f) && f.project.script.Seal == nil })
 }

@@ -86,6 +86,31 @@ func (all Set) Needs(targets []string, known map[string]bool) map[string]bool {
 	return needed
 }
 
+// Goals returns the targets that make is asked for by some arguments in a directory. With options that choose another
+// makefile, it returns none.
+func (all Set) Goals(dir string, arguments []string) (goals []string) {
+	for _, word := range arguments {
+		isNumber := strings.Trim(word, "0123456789") == ""
+		switch {
+		case choosesMakefile.MatchString(word):
+			return nil
+		case !isNumber && !strings.HasPrefix(word, "-") && !strings.Contains(word, "="):
+			goals = append(goals, path.Join(dir, word))
+		}
+	}
+	if goals != nil || all[dir] == nil {
+		return goals
+	}
+
+	for _, rule := range all[dir].rules {
+		isSpecial := len(rule.targets) > 0 && (strings.HasPrefix(rule.targets[0], ".") || strings.Contains(rule.targets[0], "%"))
+		if !isSpecial && len(rule.targets) > 0 {
+			return []string{path.Join(dir, rule.targets[0])}
+		}
+	}
+	return nil
+}
+
 // MayBeTarget reports whether a rule is for a file, or has targets that only a function of make can tell.
 func (all Set) MayBeTarget(file string) bool {
 	for dir, m := range all {
@@ -99,9 +124,10 @@ func (all Set) MayBeTarget(file string) bool {
 }
 
 var (
-	makeAssignment = lazyregexp.New(`^\s*(?:export\s+|override\s+)?([\w.-]+)\s*(:*=|\?=|\+=)(.*)`)
-	conditionWord  = lazyregexp.New(`^(ifn?eq|ifn?def|else|endif)\b`)
-	makeReference  = lazyregexp.New(`\$[({][^(){}]*[)}]`)
+	makeAssignment  = lazyregexp.New(`^\s*(?:export\s+|override\s+)?([\w.-]+)\s*(:*=|\?=|\+=)(.*)`)
+	conditionWord   = lazyregexp.New(`^(ifn?eq|ifn?def|else|endif)\b`)
+	choosesMakefile = lazyregexp.New(`^(-[a-zA-Z]*[Cf]|--(directory|file|makefile))`)
+	makeReference   = lazyregexp.New(`\$[({][^(){}]*[)}]`)
 )
 
 func parseMakefile(text string) *makefile {
