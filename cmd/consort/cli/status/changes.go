@@ -100,15 +100,12 @@ func (p *Project) deletionHints(shell Shell) []string {
 	return nil
 }
 
-var numbers = lazyregexp.New(`\d+`)
-
 // addSnapshots treats a long series of numbered outputs as one: if any of its files is intermediate, all are.
 func (p *Project) addSnapshots(t *task) {
 	const mostSingleResults = 5
 	series := map[string][]string{}
 	for _, path := range t.files {
-		dir, name := filepath.Split(path)
-		pattern := dir + numbers.ReplaceAllString(name, "0")
+		pattern := seriesOf(path)
 		series[pattern] = append(series[pattern], path)
 	}
 

@@ -55,15 +55,21 @@ type need struct {
 
 func (t *task) last() *history.Step { return t.steps[len(t.steps)-1] }
 
+// latestRun returns the last "consort run" in a project, or nil.
+func latestRun(record *history.Record, top string) *history.Step {
+	for _, s := range slices.Backward(record.Steps()) {
+		if s.Kind == history.Run && history.IsWithin(s.Dir, top) {
+			return s
+		}
+	}
+	return nil
+}
+
 // collectTasks groups all steps, and returns the tasks by rank.
-func (p *Project) collectTasks() (tasks []*task) {
-	var latest *history.Step
+func (p *Project) collectTasks(latest *history.Step) (tasks []*task) {
 	steps := p.record.Steps()
 	keys := commandKeys(steps)
 	for _, s := range steps {
-		if s.Kind == history.Run && history.IsWithin(s.Dir, p.top) {
-			latest = s
-		}
 		if s.PrintedTo != "" {
 			p.isPrinted[filepath.Join(s.Dir, s.PrintedTo)] = true
 		}
@@ -120,8 +126,12 @@ func (p *Project) collectFiles(t *task) {
 	slices.Sort(t.leftover)
 }
 
-// isLeftover reports whether a later run of the same command has completed without writing an output.
+// isLeftover reports whether a later run of the same command has completed without writing an output, or another
+// command has begun the output's series again.
 func (p *Project) isLeftover(s *history.Step, path string) bool {
+	if p.restarterOf(s, path) != nil {
+		return true
+	}
 	done := p.byStep[s].done
 	if done == nil || done.HasFailed || !s.Started.Before(done.Started) {
 		return false
@@ -190,7 +200,7 @@ func (p *Project) addInput(t *task, in input) {
 	}
 
 	maker := p.byStep[made.Step]
-	isWanted := isProduct && maker != t && !exists(in.path) // a deleted leftover is computed again
+	isWanted := isProduct && maker != t && !exists(in.path) && p.restarterOf(made.Step, resolved) == nil // a deleted leftover is computed again
 	if maker != nil && made.SHA256 != "" && (isWanted || !p.isLeftover(made.Step, resolved)) {
 		in.maker = maker
 		isDoubt := in.Access != script.Read

@@ -145,6 +145,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	}
 	p.judgeUsedUp(t)
 	p.judgeLineage(ctx, t)
+	p.judgeSeries(t)
 	p.judgeOtherMaker(t)
 	p.judgeNewRows(t)
 	p.judgeLacking(t)

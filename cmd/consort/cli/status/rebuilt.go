@@ -26,11 +26,14 @@ func (p *Project) isSameProgram(ctx context.Context, path string, in history.Inp
 
 	sources := map[string][]history.Input{}
 	p.addSources(sources, t.steps[first], map[*history.Step]bool{})
+	received := p.record.LoadInputs(t.steps[first]).Checked
 	for _, later := range t.steps[first+1:] {
 		for path, f := range p.record.LoadInputs(later).Files {
 			isOwn := slices.Equal(f.Writers, []string{later.Key()})
+			_, isOfOtherTarget := received[path]
+			isNew := sources[path] == nil && !isOfOtherTarget
 			differs := func(old history.Input) bool { return !old.Allows(f) }
-			if !isOwn && (sources[path] == nil || slices.ContainsFunc(sources[path], differs)) {
+			if !isOwn && (isNew || slices.ContainsFunc(sources[path], differs)) {
 				return false
 			}
 		}

@@ -8,6 +8,7 @@
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
 //   - appended.go: files to which each run only appends
+//   - series.go: numbered files that a shorter run has left over
 //   - blind.go: the files that a job may have read, and that no other rule compares
 //   - onlynode.go: edits of files that only the job's node is known not to have read
 //   - failures.go: commands that may fail again
@@ -80,12 +81,13 @@ type Project struct {
 	byStep    map[*history.Step]*task
 	downloads map[string]time.Time // by job or sweep
 
-	resolved map[string]string              // see withoutLinks
-	listed   map[string]map[string][]string // history.Families by directory
-	appeared map[string][]string            // see newOwnFiles
-	includes map[string][]string            // see includesIn
-	modules  map[string]modules             // see modulesIn
-	changed  map[*history.Step]string       // see changedSource
+	resolved  map[string]string                          // see withoutLinks
+	listed    map[string]map[string][]string             // history.Families by directory
+	appeared  map[string][]string                        // see newOwnFiles
+	includes  map[string][]string                        // see includesIn
+	modules   map[string]modules                         // see modulesIn
+	restarted map[*history.Step]map[string]*history.Step // see restarterOf
+	changed   map[*history.Step]string                   // see changedSource
 
 	isIntermediate map[string]bool   // by path without links; also what "make clean" has removed
 	stale          map[string]string // the files that a new run would use again, with the reasons
@@ -98,6 +100,7 @@ type Project struct {
 
 // New finds the commands of the project at top. here is the working directory.
 func New(record *history.Record, top, here string) *Project {
+	latest := latestRun(record, top)
 	record, cleaned := record.WithoutCleaning()
 	p := &Project{
 		record: record, top: top, here: here, warnings: []string{},
@@ -106,9 +109,9 @@ func New(record *history.Record, top, here string) *Project {
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
-		modules: map[string]modules{},
+		modules: map[string]modules{}, restarted: map[*history.Step]map[string]*history.Step{},
 	}
-	all := p.collectTasks()
+	all := p.collectTasks(latest)
 	for _, t := range all {
 		if p.belongs(t) {
 			p.activate(t)
