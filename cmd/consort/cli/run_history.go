@@ -63,6 +63,9 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 	step.Stdout = origin.Stdout
 	if printed := streams.Path(r.Out); printed != "" {
 		step.PrintedTo, _ = filepath.Rel(step.Dir, printed) // a file on another drive gets no hint
+		if origin.Stdout == "" {
+			r.notePrintedFile(printed)
+		}
 	}
 	step.Sweep = r.asked.Sweep
 	step.Federation = r.federation

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/cmd/consort/cli/streams"
@@ -38,6 +39,25 @@ func (r *scriptRun) forgetContinuedOutput() {
 		r.notify("Warning: %v", err)
 	} else if wasOutput {
 		r.notifyLine(sharedOutput, project.Dir{Here: realPath(".")}.Shown(path))
+	}
+}
+
+// notePrintedFile is for a file that gets standard output, but is no output of the job, as with ">>" or "2>&1".
+func (r *scriptRun) notePrintedFile(path string) {
+	if r.flags.dryRun {
+		return
+	}
+	if !streams.IsAppended(r.Out) {
+		if _, err := r.record.ForgetStdout(path); err != nil { // the shell has emptied the output of an earlier run
+			r.notify("Warning: %v", err)
+		}
+		return
+	}
+
+	isLog := history.IsLog(path) || streams.Path(r.Err) == path
+	if !isLog && history.IsWithin(path, r.script.Origin.Step.Project) {
+		r.news.Warnf("%s is not recorded as an output, because of >>. So consort status cannot tell when that file, "+
+			"or a result made from it, is out of date.", safeLine(project.Dir{Here: realPath(".")}.Shown(path)))
 	}
 }
 

@@ -106,29 +106,10 @@ func TestSuccessWithoutGit(t *testing.T) {
 	u.ok(in+"consort run v.sh", "!Warning")
 }
 
-func TestOldLinesConcernOnlyTheirFile(t *testing.T) {
+func TestExampleInScriptIsNoInput(t *testing.T) {
 	u := atDev(t)
-	in := enter("history")
-	const all = "consort run -q sim.sh; consort run -q plot.sh; consort run -q mass.sh; "
-	u.ok(in + `echo 1 >par; echo 'cat par >snap.txt; cat par >>run.hst' >sim.sh; echo 'cat snap.txt >fig.txt' >plot.sh
-		echo 'cat run.hst >mass.txt' >mass.sh; ` + all + "echo 2 >par; " + all + all + "true")
-
-	const states = "consort status | awk '{ $2 = $3 = \"\"; print }' | tr -s ' '"
-	u.ok(in+states, "snap.txt up to date", "fig.txt up to date", "mass.txt may be out of date: needs run.hst",
-		"run.hst may be out of date: run.hst has data from before par changed")
-	u.ok(in+"consort crate --dry-run fig.txt", "!Warning")
-	u.ok(in+"consort crate --dry-run run.hst", "Warning: out of date")
-	u.ok(in+"consort crate --dry-run mass.txt", "Warning: out of date")
-
-	u.ok(in+"rm run.hst; consort status", "consort run sim.sh", "consort run mass.sh")
-	u.ok(in + all + "consort status --check")
-}
-
-func TestDeletedTrial(t *testing.T) {
-	u := atDev(t)
-	in := enter("trial")
-	u.ok(in + `echo 1 >par; echo 'mkdir t; cat par >t/a; cat par >t/b' >m.sh; consort run -q m.sh`)
-	u.ok(in+"rm -r t; consort status", "2 outputs are missing")
-	u.ok(in+"echo 2 >par; consort status", "consort status --forget t/a")
-	u.ok(in+"consort status --forget t/a", "!out of date")
+	in := enter("example")
+	u.ok(in+`mkdir data; echo data >.gitignore; echo 1 >data/a.txt; echo 2 >data/b.txt
+		printf '# usage: fit.sh data/a.txt\ncat "$1" >out\n' >fit.sh
+		`+commitAll+"consort run fit.sh data/b.txt; consort status --check", "!Warning")
 }

@@ -55,7 +55,8 @@ func (s *Script) mentionedAmong(paths []string) map[string]bool {
 	mentioned := map[string]bool{}
 	patterns := map[string][]string{} // by directory
 	for i, p := range paths {
-		isMentioned := i < mostByName && s.isMentionedAsPath(p) && s.mentionsDirectoryOf(p)
+		isExample := s.namesSiblingOf(p)
+		isMentioned := i < mostByName && !isExample && s.isMentionedAsPath(p) && s.mentionsDirectoryOf(p)
 		for part := range project.WithFolders(p) {
 			dir := path.Dir(part)
 			if _, isKnown := patterns[dir]; !isKnown {
@@ -63,7 +64,7 @@ func (s *Script) mentionedAmong(paths []string) map[string]bool {
 			}
 			isMentioned = isMentioned || slices.ContainsFunc(patterns[dir], func(pattern string) bool {
 				isMatch, _ := path.Match(pattern, path.Base(part)) // a malformed pattern matches nothing
-				return isMatch && (part == p || strings.Contains(pattern, "*"))
+				return isMatch && (part == p && !isExample || strings.Contains(pattern, "*"))
 			})
 		}
 		if isMentioned && !s.hasOutputsIn(p) && !s.isOverwritten(p) { // otherwise the script probably writes there
@@ -71,6 +72,13 @@ func (s *Script) mentionedAmong(paths []string) map[string]bool {
 		}
 	}
 	return mentioned
+}
+
+// namesSiblingOf reports whether the command names a file like p. In the script, p is then an example or a default.
+func (s *Script) namesSiblingOf(p string) bool {
+	return slices.ContainsFunc(s.Origin.Named, func(named string) bool {
+		return named != s.main && path.Ext(p) != "" && history.Family(named) == history.Family(p)
+	})
 }
 
 // mentionsDirectoryOf keeps paper/fig.pdf apart from the script's own fig.pdf.

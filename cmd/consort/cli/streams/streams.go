@@ -36,6 +36,12 @@ func Continued(stream any) string {
 	return pathOf(f, info)
 }
 
+// IsAppended reports whether a stream was opened with ">>".
+func IsAppended(stream any) bool {
+	f, info := open(stream)
+	return info != nil && info.Mode().IsRegular() && isAppending(f)
+}
+
 // Stat returns nil for a stream that is no open file.
 func Stat(stream any) fs.FileInfo {
 	_, info := open(stream)
