@@ -127,7 +127,7 @@ var (
 	makeAssignment  = lazyregexp.New(`^\s*(?:export\s+|override\s+)?([\w.-]+)\s*(:*=|\?=|\+=)(.*)`)
 	conditionWord   = lazyregexp.New(`^(ifn?eq|ifn?def|else|endif)\b`)
 	choosesMakefile = lazyregexp.New(`^(-[a-zA-Z]*[Cf]|--(directory|file|makefile))`)
-	makeReference   = lazyregexp.New(`\$[({][^(){}]*[)}]`)
+	makeReference   = lazyregexp.New(`\$([({][^(){}]*[)}]|\w)`)
 )
 
 func parseMakefile(text string) *makefile {
@@ -186,7 +186,7 @@ func (m *makefile) expand(text string) string {
 	const mostRounds, mostBytes = 10, 1 << 20 // a variable can refer to itself
 	for round := 0; round < mostRounds && len(text) < mostBytes; round++ {
 		for _, reference := range makeReference.FindAllString(text, -1) {
-			text = strings.Replace(text, reference, m.valueOf(reference[2:len(reference)-1]), 1)
+			text = strings.Replace(text, reference, m.valueOf(strings.Trim(reference[1:], "(){}")), 1)
 		}
 	}
 	return text

@@ -57,3 +57,14 @@ func TestVariableOfFirstBranch(t *testing.T) {
 		t.Errorf("a.o needs %v, want all.h", needed)
 	}
 }
+
+func TestVariablesOfOneLetter(t *testing.T) {
+	recipe := func(settings string) string {
+		return Parse(".", map[string]string{"Makefile": settings + "\nm$X.o: m.c\n\tcc $(OPT) $W -c m.c\n"}).Recipe("m.o")
+	}
+	for _, edit := range []string{"OPT = -DN=2", "W = -O3"} {
+		if recipe("") == recipe(edit) {
+			t.Errorf("the line %q leaves the recipe of m.o as it was, want a change", edit)
+		}
+	}
+}

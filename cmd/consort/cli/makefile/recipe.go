@@ -37,7 +37,7 @@ func (r *recipe) add(line string) {
 
 var (
 	suffixRule = lazyregexp.New(`^\.\w+(\.\w+)$`)
-	variableIn = lazyregexp.New(`\$[({](?:call\s+)?([\w.-]+)`)
+	variableIn = lazyregexp.New(`\$(?:[({](?:call\s+)?([\w.-]+)|(\w))`)
 )
 
 // mayBuild also takes ".c.o", and the targets that only a function can tell.
@@ -98,7 +98,7 @@ func usedSettings(settings []setting, commands string) string {
 	lines := ""
 	for {
 		for _, match := range variableIn.FindAllStringSubmatch(commands+lines, -1) {
-			isUsed[match[1]] = true
+			isUsed[match[1]+match[2]] = true
 		}
 
 		var more strings.Builder

@@ -119,6 +119,8 @@ func (p *Project) judgeUsedUp(t *task) {
 
 // warnOfRepeats names a file that has got, or will get, one update twice.
 func (p *Project) warnOfRepeats(t *task) {
+	var appender *task
+	var appended []string
 	for _, in := range t.usedUp {
 		isDue := t.mustRun && t.obstacle == "" && exists(in.path)
 		if in.maker == nil && isDue {
@@ -135,9 +137,13 @@ func (p *Project) warnOfRepeats(t *task) {
 		}
 		isFirstUpdate := in.IsUpdated && len(in.Writers) == 1
 		if isDue && isFirstUpdate && in.maker.mustRun {
-			p.notef("If %s appends to an existing %s, delete that file before you run the commands.", title(in.maker.last()), p.shown(in.path))
-			return
+			appender = in.maker
+			appended = append(appended, in.path)
 		}
+	}
+
+	if appender != nil {
+		p.notef("If %s appends to existing files, delete these before you run the commands: %s", title(appender.last()), p.some(appended))
 	}
 }
 

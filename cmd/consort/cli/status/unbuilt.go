@@ -164,6 +164,9 @@ func (p *Project) unbuiltWarnings(ctx context.Context, tasks []*task) (warnings 
 			continue
 		}
 		forced := shellword.Join(buildingAll(t.done))
+		if t.done.Dir != p.here {
+			forced = "cd " + shellword.Quote(p.shown(t.done.Dir)) + " && consort run " + forced
+		}
 		warnings = append(warnings, fmt.Sprintf("%s has kept files that were built before your edit of %s. "+
 			`Run the command again as "%s", and check the prerequisites in the Makefile. If the edit is `+
 			`harmless, run "consort status --accept %s".`, title(t.done), p.some(unbuilt), forced, p.shown(unbuilt[0])))
