@@ -70,6 +70,7 @@ is_empty() {
 # writes, which can be refused too, and a refused write can leave a file empty.
 ask_this_node() {
 	set --
+	# shellcheck disable=SC2043 # the placeholder stands for several paths
 	for path in @OWN@; do
 		if [ "$#" = 0 ] || [ -d /proc/fs/nfsfs ] || ! is_empty "$path"; then set -- "$@" "$path"; fi
 	done

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-//go:embed hyperqueue.py
+//go:embed hyperqueue_rows.py
 var hyperQueueScript string
 
 const hyperQueueVersion = "0.26.0"

@@ -23,7 +23,7 @@ func MountFUSE(t *testing.T, dir string) string {
 	return view
 }
 
-//go:embed cachingfs.py
+//go:embed testdata/cachingfs.py
 var cachingFS string
 
 // MountCachingFS mounts an empty file system that behaves like Lustre: stat shows the old access time of a file until

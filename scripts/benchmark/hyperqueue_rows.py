@@ -4,13 +4,13 @@ import os
 import sys
 import time
 
-from hyperqueue import Job, LocalCluster
+from hyperqueue import Client, Job, LocalCluster
 from hyperqueue.cluster import WorkerConfig
 
 line, rows, slots = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 
 
-def run(client, line, folders):
+def run(client: Client, line: str, folders: list[str]) -> None:
     job = Job()
     for folder in folders:
         os.mkdir(folder)
@@ -18,7 +18,7 @@ def run(client, line, folders):
     client.wait_for_jobs([client.submit(job)])
 
 
-def cpu():
+def cpu() -> float:
     """Server and worker are threads of this process, and the tasks are its children."""
     return sum(os.times()[:4])
 
