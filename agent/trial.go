@@ -82,7 +82,7 @@ func (b *BatchCheck) Check(ctx context.Context) []batch.Finding {
 func (b *BatchCheck) checkSandbox() batch.Finding {
 	if _, err := (&Agent{cfg: b.cfg, logger: b.cfg.Logger}).newSandbox(); err != nil {
 		return batch.Finding{Subject: "sandbox", Problem: "jobs run without a sandbox: " + err.Error(),
-			Fix: `install bubblewrap, or see "What a code can do" in docs/sites/sandbox.md`}
+			Fix: `install bubblewrap, or see "What a code can do" in docs/sites/security.md`}
 	}
 	return batch.Finding{Subject: "sandbox", Detail: "bubblewrap keeps jobs away from the agent's files"}
 }

@@ -167,6 +167,6 @@ func warnOfPackages(out io.Writer, site agent.Config, lock *packages.Lock) {
 	}
 	if why := environment.Offer(p).Refusal(lock); why != "" {
 		fmt.Fprintf(out, "\nWarning: this site gets no jobs of this version of the code: %s. See "+
-			"docs/sites/packages.md.\n", why)
+			"docs/sites/software.md.\n", why)
 	}
 }

@@ -47,7 +47,7 @@ func TestReleasedAddressesWork(t *testing.T) {
 
 	notSections := regexp.MustCompile("(?ms)^```.*?^```$|^# [^\n]*") // code, and the title
 	for page := range strings.FieldsSeq(git("ls-tree", "-r", "--name-only", release, "docs")) {
-		current := anchors(readPage(t, page)) // also fails for a missing image or notebook
+		current := anchors(readPage(t, newPlaceOf(t, page))) // also fails for a missing image or notebook
 		if path.Ext(page) != ".md" {
 			continue
 		}
@@ -55,6 +55,33 @@ func TestReleasedAddressesWork(t *testing.T) {
 			if !slices.Contains(current, anchor) {
 				t.Errorf(`%s has lost the section #%s; add <a id="%[2]s"></a> where its content is now`, page, anchor)
 			}
+		}
+	}
+}
+
+// newPlaceOf follows the table of redirects.
+func newPlaceOf(t *testing.T, page string) string {
+	for line := range strings.Lines(readPage(t, "coordinator/api/web/helppage/moved.txt")) {
+		if names := strings.Fields(line); "docs/"+names[0]+".md" == page {
+			return "docs/" + names[1] + ".md"
+		}
+	}
+	return page
+}
+
+// TestAnchorsAreUnique checks that each address of a section has one meaning.
+func TestAnchorsAreUnique(t *testing.T) {
+	code := regexp.MustCompile("(?ms)^```.*?^```$")
+	for _, page := range documentPages(t) {
+		if page == "docs/reference/json-api.md" { // generated; a route and a type can share a name
+			continue
+		}
+		seen := map[string]bool{}
+		for _, anchor := range anchors(code.ReplaceAllString(readPage(t, page), "")) {
+			if seen[anchor] {
+				t.Errorf("%s has #%s twice, want each heading and each anchor once", page, anchor)
+			}
+			seen[anchor] = true
 		}
 	}
 }

@@ -13,8 +13,7 @@ import (
 
 // operatingPages are the pages with the steps and alarms of a cluster.
 var operatingPages = []string{
-	"docs/operators/cluster.md", "docs/operators/load-balancer.md", "docs/operators/nodes.md",
-	"docs/operators/upgrade.md", "docs/operators/backup.md", "docs/operators/recover.md", "docs/operators/monitoring.md",
+	"docs/operators/cluster.md", "docs/operators/upgrade.md", "docs/operators/backup.md", "docs/operators/monitoring.md",
 }
 
 // TestOperatingPageWorks runs every block of operatingPages on simulated hosts, except text blocks, which show output.

@@ -102,7 +102,7 @@ func withDataFolder(cmd *cobra.Command, run func(*cobra.Command, coordinator.Reb
 		if err := run(cmd, coordinator.Rebuild{Dir: *dir, NewKeys: *newKeys, Logger: log}); err != nil || !*newKeys {
 			return err
 		}
-		cmd.PrintErrln("All keys of the cluster are new. docs/operators/recover.md lists the secrets that you must replace.")
+		cmd.PrintErrln("All keys of the cluster are new. docs/operators/backup.md lists the secrets that you must replace.")
 		return nil
 	}
 	return cmd

@@ -47,7 +47,7 @@ func (d *DiskTrend) Lines(node string, free uint64, now time.Time) []userapi.Att
 		return nil
 	}
 	return []userapi.Attention{{
-		Kind: kindDiskTrend, Urgency: userapi.Soon, Node: node, Link: "/help/operators/disk#free-disk-space",
+		Kind: kindDiskTrend, Urgency: userapi.Soon, Node: node, Link: "/help/operators/files#free-disk-space",
 		Title: fmt.Sprintf("the disk of node %s will be full in about %s", node, roughly(time.Duration(days*float64(day)))),
 		Effect: fmt.Sprintf("The disk has %.1f GiB free, and fills by %.1f GiB a day. When it is full, the node "+
 			"accepts no new jobs or files.",

@@ -133,7 +133,7 @@ func nodeLines(site string, suspects []siteapi.Suspect) (lines []userapi.Attenti
 	for _, s := range suspects {
 		node := oneLine(s.Node)
 		lines = append(lines, userapi.Attention{
-			Kind: kindSiteNode, Urgency: userapi.Now, Site: site, Node: node, Link: "/help/sites/broken-nodes",
+			Kind: kindSiteNode, Urgency: userapi.Now, Site: site, Node: node, Link: "/help/sites/outages#broken-nodes",
 			Title:  fmt.Sprintf("node %s of site %s may be broken", node, site),
 			Effect: oneLine(s.Details()) + ".",
 			Action: fmt.Sprintf(`Repair the node, or drain it in the batch system. Then, at the site: `+

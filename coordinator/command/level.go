@@ -12,7 +12,7 @@ import (
 )
 
 // Feature levels. The state holds the level of the cluster. What a level adds is used only from then on, so that nodes
-// of the release before can still apply the log. Each release adds one level; docs/reference/feature-levels.md says what
+// of the release before can still apply the log. Each release adds one level; docs/reference/older-versions.md says what
 // they add. No release has used the numbers 3 to 10, and they count as LevelFirstRelease.
 const (
 	// LevelFirst is the level of a state that has stored none.

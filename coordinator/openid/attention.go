@@ -40,7 +40,7 @@ func (p *Provider) Attention() []userapi.Attention {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	line := userapi.Attention{Kind: "openid", Urgency: userapi.Soon, Link: "/help/operators/openid#when-a-login-fails"}
+	line := userapi.Attention{Kind: "openid", Urgency: userapi.Soon, Link: "/help/operators/logins#when-a-login-fails"}
 	switch {
 	case h.setup != "" && !h.lastLogin.After(h.setupAt):
 		line.Title = "the login at " + p.cfg.Issuer + " is not set up correctly"

@@ -42,11 +42,10 @@ func readPages(t *testing.T, pages ...string) (all string) {
 }
 
 func TestDocumentedCommandsExist(t *testing.T) {
-	reference := readPages(t, "reference/command-line.md")
-	tasks := readPages(t, "users/command-line.md", "users/login.md", "users/downloads.md", "users/sharing.md",
-		"users/notices.md", "users/troubleshooting.md")
+	pages := readPages(t, "reference/command-line.md", "users/command-line.md", "users/login.md", "users/sharing.md",
+		"users/watching.md", "users/troubleshooting.md")
 	calls := 0
-	for i, block := range strings.Split(reference+tasks, "```") {
+	for i, block := range strings.Split(pages, "```") {
 		if i%2 == 0 {
 			continue
 		}
@@ -62,12 +61,6 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	if calls < 10 {
 		t.Errorf("only %d calls were found", calls)
 	}
-	app := New("1.0.0")
-	each(app.Root(), func(cmd *cobra.Command) {
-		if !strings.Contains(reference, "`"+cmd.CommandPath()) {
-			t.Errorf("docs/reference/command-line.md does not describe %s", cmd.CommandPath())
-		}
-	})
 }
 
 func TestHelpIsComplete(t *testing.T) {

@@ -70,5 +70,5 @@ crate.write_zip("edited.zip")'`)
 func TestPageAboutPipelines(t *testing.T) {
 	testenv.Need(t, "make", "/usr/bin/python3")
 	snakemake := `BASH_FUNC_snakemake%%=() { ` + testenv.PythonProgram(t, "snakemake") + ` "$@"; }`
-	atDev(t, snakemake).followPage("docs/users/pipelines.md")
+	atDev(t, snakemake).followPage("docs/users/chains.md")
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestPageAboutReadFiles(t *testing.T) {
-	atDev(t).followPage("docs/users/script-provenance.md")
+	atDev(t).followPage("docs/users/provenance.md")
 }
 
 // runStep runs a script, downloads its outputs, and returns the id of its job.

@@ -62,7 +62,7 @@ func newKeycloakWorld(t *testing.T) *keycloakWorld {
 	w.admin("kcadm.sh config credentials --server http://" + address + " --realm master --user admin --password admin\n" +
 		"kcadm.sh create realms -f - <<'END'\n" + realm + "\nEND")
 
-	page, err := os.ReadFile(testenv.RepositoryPath("docs/operators/openid.md"))
+	page, err := os.ReadFile(testenv.RepositoryPath("docs/operators/logins.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 // Word is a verdict on a file, a job or a step.
 type Word string
 
-// The words of docs/reference/verdicts.md.
+// The words of docs/reference/crates.md.
 const (
 	Different       Word = "different"
 	Failed          Word = "failed"      // of a file; its job is Different

@@ -115,7 +115,7 @@ var scrolling = strings.NewReplacer(
 // hasExamplesForThisServer reports whether the examples of a page use a server that exists. Other pages set one up.
 func hasExamplesForThisServer(file string) bool {
 	return strings.HasPrefix(file, "users/") || strings.HasPrefix(file, "authors/") ||
-		slices.Contains([]string{"install.md", "reference/uws.md", "sites/upgrade.md"}, file)
+		slices.Contains([]string{"install.md", "reference/uws.md", "sites/daily.md"}, file)
 }
 
 // findAll returns the nodes of a type, in the order of the text.
