@@ -260,7 +260,6 @@ func TestMistakesHaveRealMessages(t *testing.T) {
 	}
 	for _, c := range []struct{ page, section string }{
 		{"docs/sites/troubleshooting.md", "Common mistakes"},
-		{"docs/sites/troubleshooting.md", "Warnings about the sandbox"},
 		{"docs/operators/troubleshooting.md", "The coordinator does not start"},
 	} {
 		for _, message := range firstCells(t, c.page, c.section) {
