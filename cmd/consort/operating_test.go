@@ -105,7 +105,12 @@ func (o *operator) setUpCluster() {
 	o.run("you", "consort cluster status | grep 'No backup yet'")
 
 	metrics := o.run("a", "curl -fsS http://127.0.0.1:9090/metrics")
-	for _, name := range regexp.MustCompile(`consort_\w+`).FindAllString(o.page, -1) {
+	_, alarms, found := strings.Cut(readPage(o.t, "docs/reference/metrics.md"), "\n## Further alarms\n")
+	if !found {
+		o.t.Error(`docs/reference/metrics.md has no section "Further alarms"`)
+	}
+	alarms, _, _ = strings.Cut(alarms, "\n## ")
+	for _, name := range regexp.MustCompile(`consort_\w+`).FindAllString(o.page+alarms, -1) {
 		if !regexp.MustCompile(`(?m)^` + name + `\b`).MatchString(metrics) {
 			o.t.Errorf("the metric %s does not exist", name)
 		}
