@@ -8,9 +8,9 @@ import (
 	"consort/shared/testenv"
 )
 
-// firstBlock returns the first code block of a language in the page about packages.
+// firstBlock returns the first code block of a language in the page about dependencies.
 func firstBlock(t *testing.T, language string) string {
-	page, err := os.ReadFile(testenv.RepositoryPath("docs/authors/packages.md"))
+	page, err := os.ReadFile(testenv.RepositoryPath("docs/users/dependencies.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,8 +28,8 @@ func TestDependenciesOfProject(t *testing.T) {
 	uv := testenv.NeedProjectTools(t) + "/uv -q --offline "
 	wheels := " --no-index --find-links " + testenv.Channels + "/wheels"
 	u := atDev(t, testenv.NeedChannel(t)...)
-	table := firstBlock(t, "text")
-	u.ok("cat >bands.py <<'END'\n"+firstBlock(t, "python")+"END\n"+firstBlock(t, "sh"), table, "Dependencies: bands.py.")
+	const table = "band      nm\n------  ----\ng        477\nr        623\n"
+	u.ok("cat >bands.py <<'END'\n"+firstBlock(t, "python")+"END\nconsort run bands.py", table, "Dependencies: bands.py.")
 
 	u.ok(`sed -i '/^#/d' bands.py; cd ..; git init -q; echo corner >requirements-docs.txt
 		printf '[project]\nname = "paper"\nversion = "1"\ndependencies = ["tabulate"]\n' >pyproject.toml

@@ -54,9 +54,9 @@ def endless(c):
     job.abort()
 
 
-def recipe(heading):
+def recipe(heading, page="python.md"):
     """Return the first Python block below a heading of the manual, for the server of the tests."""
-    section = (REPOSITORY / "docs/users/python.md").read_text().split(f"\n## {heading}\n")[1]
+    section = (REPOSITORY / "docs/users" / page).read_text().split(f"## {heading}\n")[1]
     return re.search(r"```python\n(.*?)```", section, re.DOTALL)[1].replace("http://127.0.0.1:8080", SERVER)
 
 

@@ -1,4 +1,4 @@
-"""Runs the notebook and the recipes of docs/users/python.md, and installs the package in both ways."""
+"""Runs the notebook and the Python recipes of the manual, and installs the package in both ways."""
 
 import os
 import random
@@ -124,7 +124,7 @@ def test_pyvo():
 
 
 def test_snakemake(c):
-    Path("Snakefile").write_text(recipe("Snakemake"))
+    Path("Snakefile").write_text(recipe("Loops and conditions", "chains.md"))
     Path("data").mkdir()
     shutil.copy(SUNSPOTS, "data")
     noise = random.Random(1)
