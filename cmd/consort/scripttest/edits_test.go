@@ -101,8 +101,9 @@ func TestEditsOnDisks(t *testing.T) {
 			u.startOwnSite("unshare -m sh -ec '" + c.mount + " ~/jobs; mkdir ~/jobs/cache; echo $$ >~/pid; exec " + runOwnAgent + "'")
 			u.as = []string{"nsenter", "-m", "-t", u.ok("cat ~/pid")}
 
-			const others = 0.4 // programs, messages and the journal
 			u.ok("cd ~/study/work; " + runEdit + "true") // the first job makes the site's copy of the watcher
+
+			const others = 0.4 // programs, messages and the journal
 			u.makeData()
 			if got := u.passes("wchar", runEdit+"--name s --each n=1..4 true {n}"); got > c.sweepWrites+others {
 				t.Errorf("for four rows, the site has written the data %.1f times, want %v", got, c.sweepWrites)
