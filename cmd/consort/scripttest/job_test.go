@@ -126,7 +126,7 @@ func TestSameFolderAsHere(t *testing.T) {
 			if !strings.Contains(there, here) {
 				t.Errorf("want %q in the log of %s", here, c.script)
 			}
-			u.ok("diff -r . ../here")
+			u.ok("diff -r -x .consort-replaced . ../here")
 		}
 	}
 	u.ok("cd fit; echo >>fit.py; "+tried("consort run fit.py config.yaml"), "60 steps", "would upload 1 of", "!Choosing")

@@ -200,6 +200,7 @@ func TestShellWithOlderPrograms(t *testing.T) {
 		ada.env = append(slices.Clone(ada.env), "CONSORT_TOKEN="+rand.Text()+rand.Text())
 		ada.startDevOf(old.Consort, "--token $CONSORT_TOKEN")
 		ada.ok("consort site connect --name later --restart none --agent $(which consort-agent)")
-		runsInLogin(ada, "consort"+submit, "the server needs an upgrade")
+		const inNewProject = "cd $(mktemp -dp ~); touch fixed; " // the first project has heard of the variables
+		runsInLogin(ada, inNewProject+"consort"+submit, "the server needs an upgrade")
 	})
 }

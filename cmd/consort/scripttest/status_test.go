@@ -55,7 +55,7 @@ func statusOfSweep(u *user) {
 
 func statusWithUpdates(u *user) {
 	u.update(`echo 1 >g.dat; echo 2 >r.dat; echo 'cat $1.dat >>t.csv' >add.sh; consort run -q add.sh g; consort run -q add.sh r
-		echo 3 >g.dat; consort status; rm t.csv`, "g.dat has changed", "delete that file", "add.sh g &&")
+		echo 3 >g.dat; consort status; rm t.csv`, "g.dat has changed", "delete these before you run the commands: t.csv", "add.sh g &&")
 	u.ok("paste -s -d, t.csv", "3,2")
 
 	u.update(`echo 'rm -rf c.zarr; mkdir c.zarr; for f in .zarray $(cat n.cfg); do echo x >c.zarr/$f; done' >w.sh
