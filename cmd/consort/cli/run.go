@@ -43,6 +43,7 @@ type scriptRun struct {
 
 	news     *news.Reporter
 	logTail  joblog.Tail
+	printed  *streams.Digest // of a job's standard output that goes to a pipe, or to a file that is no output
 	script   *ownscript.Script
 	project  *solve.Project
 	job      userapi.Submission // its resources and settings

@@ -55,6 +55,10 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 			if !isTerminal(to) && os.SameFile(streams.Stat(to), streams.Stat(r.Err)) {
 				out = io.MultiWriter(out, r.logEnd)
 			}
+			if stream == "stdout" && file == nil && !isTerminal(to) {
+				r.printed = streams.NewDigest()
+				out = io.MultiWriter(out, r.printed)
+			}
 			out = io.MultiWriter(out, &r.logTail)
 			logs.Go(func() error {
 				err := errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut())

@@ -8,6 +8,7 @@ import (
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/cmd/consort/cli/streams"
+	"consort/shared/script"
 	"consort/shared/shellword"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -58,6 +59,13 @@ func (r *scriptRun) notePrintedFile(path string) {
 	if !isLog && history.IsWithin(path, r.script.Origin.Step.Project) {
 		r.news.Warnf("%s is not recorded as an output, because of >>. So consort status cannot tell when that file, "+
 			"or a result made from it, is out of date.", safeLine(project.Dir{Here: realPath(".")}.Shown(path)))
+	}
+}
+
+// notePrinted lets "consort status" recognise the file of "| tee table.txt".
+func (r *scriptRun) notePrinted(step *history.Step) {
+	if r.printed != nil && !step.IsDelivered && script.IsDistinctive(r.printed.Size) {
+		step.Printed = r.printed.SHA256()
 	}
 }
 

@@ -71,3 +71,13 @@ func TestMakefileWithTwoPrograms(t *testing.T) {
 	u.ok(in+run+"make clena || true; "+run+"make -s clean; consort status", "!run make clena")
 	u.ok(in + run + "make -s; consort status --check")
 }
+
+func TestTableSavedByTee(t *testing.T) {
+	u := atDev(t)
+	in := enter("tee")
+	const steps = "consort run -q fit.sh | tee t.txt; consort run -q cp t.txt fig.txt; consort status --check"
+	u.ok(in + `echo 'echo slope $(cat p)' >fit.sh; echo 1 >p; ` + steps)
+	u.want(1, in+"echo 2 >p; consort status --check",
+		"may be out of date: t.txt has data from before p changed", "t.txt has what fit.sh printed", ">t.txt")
+	u.ok(in+steps, "!Warning")
+}

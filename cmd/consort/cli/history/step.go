@@ -53,6 +53,8 @@ type Step struct {
 	Stdout string `json:"stdout,omitempty"`
 	// PrintedTo is the file that has got the command's standard output, also if it is no output. It is relative to Dir.
 	PrintedTo string `json:"printedTo,omitempty"`
+	// Printed is the SHA-256 of what the job has printed into a pipe, or into a file that is no output.
+	Printed string `json:"printed,omitempty"`
 	// References has each JOB or sweep:NAME whose results the command names, with the Key of its step or "".
 	References map[string]string `json:"references,omitempty"`
 	AtSite     string            `json:"atSite,omitempty"`   // where the outputs stay

@@ -76,6 +76,9 @@ func (p *Project) collectTasks(latest *history.Step) (tasks []*task) {
 		if s.IsForgotten {
 			continue
 		}
+		if s.Printed != "" {
+			p.printers[s.Printed] = s
+		}
 		key := keys[s]
 		if p.byKey[key] == nil {
 			p.byKey[key] = new(task)

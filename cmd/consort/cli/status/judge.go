@@ -146,6 +146,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	p.judgeUsedUp(t)
 	p.judgeLineage(ctx, t)
 	p.judgeSeries(t)
+	p.judgePrinted(ctx, t)
 	p.judgeOtherMaker(t)
 	p.judgeNewRows(t)
 	p.judgeLacking(t)

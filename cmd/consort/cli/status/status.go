@@ -9,6 +9,7 @@
 //   - lineage.go: files from other runs than the last run of their command
 //   - appended.go: files to which each run only appends
 //   - series.go: numbered files that a shorter run has left over
+//   - printed.go: files that hold what a job has printed into a pipe
 //   - blind.go: the files that a job may have read, and that no other rule compares
 //   - onlynode.go: edits of files that only the job's node is known not to have read
 //   - failures.go: commands that may fail again
@@ -79,7 +80,8 @@ type Project struct {
 	tasks     []*task // those of the report, in order
 	byKey     map[string]*task
 	byStep    map[*history.Step]*task
-	downloads map[string]time.Time // by job or sweep
+	printers  map[string]*history.Step // the last run by its history.Step.Printed
+	downloads map[string]time.Time     // by job or sweep
 
 	resolved  map[string]string                          // see withoutLinks
 	listed    map[string]map[string][]string             // history.Families by directory
@@ -109,7 +111,8 @@ func New(record *history.Record, top, here string) *Project {
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
-		modules: map[string]modules{}, restarted: map[*history.Step]map[string]*history.Step{},
+		modules: map[string]modules{}, printers: map[string]*history.Step{},
+		restarted: map[*history.Step]map[string]*history.Step{},
 	}
 	all := p.collectTasks(latest)
 	for _, t := range all {
