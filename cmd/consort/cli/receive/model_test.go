@@ -233,7 +233,7 @@ func (c *comparison) expect(said told) {
 	c.checkReport(said, writers)
 }
 
-// checkReport wants the contested paths, and the older files in an ordinary directory with outputs.
+// checkReport wants the contested paths, and the files of earlier jobs in an ordinary directory with outputs.
 func (c *comparison) checkReport(said told, writers map[string][]*playedJob) {
 	written := tree{}
 	for _, j := range c.run.jobs {
@@ -252,7 +252,8 @@ func (c *comparison) checkReport(said told, writers map[string][]*playedJob) {
 		p = "out/" + p
 		isUnseen := writers[p] == nil && (c.into != "" || c.run.newest.received[p] == "")
 		isNamed := slices.Contains(said.named, filepath.Join(c.dir, c.into, p))
-		if isUnseen && !isNamed && c.now[p] != "" && len(written.below("out")) > 0 && !c.run.isFinished {
+		isOfJob := c.produced[c.old[p]] && slices.Contains(allPaths, p) // neither the user's file, nor a renamed output
+		if isUnseen && isOfJob && !isNamed && c.now[p] != "" && len(written.below("out")) > 0 && !c.run.isFinished {
 			c.Errorf("%s passes for a result of %s, want a warning", p, c.run.newest.name)
 		}
 	}
@@ -356,7 +357,8 @@ func (c *comparison) expectStore(jobs []*playedJob, said told) {
 			c.allow(p, submitted[p])
 		}
 		isEdited := c.into == c.run.dir && c.run.disturbed[path.Join(c.into, p)] && (c.old[p] != "" || !isWritten)
-		isLacking := !isAvailable && slices.Contains(said.lacking, p)
+		isStray := !submitted.isDataset(zarrStore) // without its metadata, a chunk is an ordinary input
+		isLacking := !isAvailable && (isStray || slices.Contains(said.lacking, p))
 		if isEdited || isLacking || !isAvailable && c.old[p] == submitted[p] || c.run.isFinished && c.into == c.run.dir && !isAvailable { // a file that no task has returned cannot be downloaded
 			c.allow(p, c.old[p])
 		}
