@@ -200,7 +200,7 @@ func (c *comparison) expect(said told) {
 			c.expectDatabase(jobs[0])
 		case !jobs[0].results.isDataset(unit):
 			c.expectFile(unit, jobs)
-		case len(c.old.below(unit)) > 0 && !c.old.isDataset(unit):
+		case len(c.old.below(unit)) > 0 && !c.old.isDataset(unit), c.run.isArray && c.lacksMetadata(said):
 			c.isFree[unit] = true
 			for _, p := range pathsOf(c.old.below(unit), c.now.below(unit), jobs[0].version.received.below(unit)) {
 				c.run.disturbed[path.Join(c.into, unit, p)] = true
@@ -322,6 +322,16 @@ func (c *comparison) expectDataset(dir string, j *playedJob) {
 	c.expectWhole(paths, version, c.isChangedInRow(paths, j))
 }
 
+// lacksMetadata reports whether an array was submitted with chunks that are no store, or the command has said that the
+// store's metadata is lacking. No merge is the right one then, but checkContents still applies.
+func (c *comparison) lacksMetadata(said told) bool {
+	isBroken := func(v *playedVersion) bool {
+		return len(v.received.below(zarrStore)) > 0 && !v.received.isDataset(zarrStore)
+	}
+	hasBrokenVersion := slices.ContainsFunc(c.run.jobs, func(j *playedJob) bool { return isBroken(j.version) })
+	return hasBrokenVersion || slices.Contains(said.lacking, storePaths[0])
+}
+
 // keepsChangedStore reports whether a repetition has said that it leaves a store alone, which has changed since.
 func (c *comparison) keepsChangedStore(said told) bool {
 	isChanged := slices.ContainsFunc(storePaths, func(p string) bool { return c.run.disturbed[path.Join(c.into, p)] })
@@ -357,8 +367,7 @@ func (c *comparison) expectStore(jobs []*playedJob, said told) {
 			c.allow(p, submitted[p])
 		}
 		isEdited := c.into == c.run.dir && c.run.disturbed[path.Join(c.into, p)] && (c.old[p] != "" || !isWritten)
-		isStray := !submitted.isDataset(zarrStore) // without its metadata, a chunk is an ordinary input
-		isLacking := !isAvailable && (isStray || slices.Contains(said.lacking, p))
+		isLacking := !isAvailable && slices.Contains(said.lacking, p)
 		if isEdited || isLacking || !isAvailable && c.old[p] == submitted[p] || c.run.isFinished && c.into == c.run.dir && !isAvailable { // a file that no task has returned cannot be downloaded
 			c.allow(p, c.old[p])
 		}
