@@ -43,8 +43,8 @@ func (r *scriptRun) forgetContinuedOutput() {
 	}
 }
 
-// notePrintedFile is for a file that gets standard output, but is no output of the job, as with ">>" or "2>&1".
-func (r *scriptRun) notePrintedFile(path string) {
+// noteUnrecordedStdout is for a file that gets standard output, but is no output of the job, as with ">>" or "2>&1".
+func (r *scriptRun) noteUnrecordedStdout(path string) {
 	if r.flags.dryRun {
 		return
 	}

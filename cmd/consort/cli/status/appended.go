@@ -34,12 +34,18 @@ func (p *Project) changedSourceOf(ctx context.Context, s *history.Step, output s
 
 // continuedRun returns the run to whose output s has only appended, or nil.
 func (p *Project) continuedRun(s *history.Step, output string) *history.Step {
-	for path, in := range p.inputsOf(s) {
-		if p.onlyAppends(s, in) && p.withoutLinks(path) == p.withoutLinks(output) {
-			return p.origin(s, path, in)
+	if p.continued[s] == nil {
+		p.continued[s] = map[string]*history.Step{}
+		for path, in := range p.inputsOf(s) {
+			if p.onlyAppends(s, in) {
+				p.continued[s][p.withoutLinks(path)] = p.origin(s, path, in)
+			}
 		}
 	}
-	return nil
+	if len(p.continued[s]) == 0 { // saves resolving the links
+		return nil
+	}
+	return p.continued[s][p.withoutLinks(output)]
 }
 
 func (p *Project) judgeAppended(ctx context.Context, t *task, in input) {

@@ -89,6 +89,7 @@ type Project struct {
 	includes  map[string][]string                        // see includesIn
 	modules   map[string]modules                         // see modulesIn
 	restarted map[*history.Step]map[string]*history.Step // see restarterOf
+	continued map[*history.Step]map[string]*history.Step // see continuedRun
 	changed   map[*history.Step]string                   // see changedSource
 
 	isIntermediate map[string]bool   // by path without links; also what "make clean" has removed
@@ -113,6 +114,7 @@ func New(record *history.Record, top, here string) *Project {
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
 		modules: map[string]modules{}, printers: map[string]*history.Step{},
 		restarted: map[*history.Step]map[string]*history.Step{},
+		continued: map[*history.Step]map[string]*history.Step{},
 	}
 	all := p.collectTasks(latest)
 	for _, t := range all {
