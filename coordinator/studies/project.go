@@ -36,7 +36,7 @@ func (g *group) nameOf(f *userapi.GroupFile) string { return script.ResultPath(g
 // Why the job that has produced a file is no step.
 const (
 	makerUnknown    = "a job that is deleted, not shared with you, or in another federation"
-	makerUnfinished = "a job that has not completed"
+	makerUnfinished = study.UnfinishedMaker
 	makerWithKeys   = "a job whose file names contain access keys from URLs"
 )
 

@@ -99,3 +99,6 @@ func Lines(study *userapi.Study, s *userapi.Step) (lines []Line) {
 	add("sites", strings.Join(s.Sites, ", "))
 	return lines
 }
+
+// UnfinishedMaker ends the warning about inputs that come from a failed job.
+const UnfinishedMaker = "a job that has not completed"

@@ -64,7 +64,7 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 	if printed := streams.Path(r.Out); printed != "" {
 		step.PrintedTo, _ = filepath.Rel(step.Dir, printed) // a file on another drive gets no hint
 		if origin.Stdout == "" {
-			r.noteUnrecordedStdout(printed)
+			r.forgetEmptiedOutput(printed)
 		}
 	}
 	step.Sweep = r.asked.Sweep

@@ -135,7 +135,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 		err = back.fetch(ctx, job, origin.Results)
 	}
 	if err == nil {
-		r.notePrinted(origin.Step)
+		r.notePrinted(origin)
 		err = origin.FinishJob(ctx, r.c, job)
 	}
 	if err == nil {

@@ -1,14 +1,15 @@
 package cli
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/cmd/consort/cli/streams"
-	"consort/shared/script"
 	"consort/shared/shellword"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -43,29 +44,38 @@ func (r *scriptRun) forgetContinuedOutput() {
 	}
 }
 
-// noteUnrecordedStdout is for a file that gets standard output, but is no output of the job, as with ">>" or "2>&1".
-func (r *scriptRun) noteUnrecordedStdout(path string) {
-	if r.flags.dryRun {
+// forgetEmptiedOutput is for a file that gets standard output, but is no output of the job, as with "2>&1".
+func (r *scriptRun) forgetEmptiedOutput(path string) {
+	if r.flags.dryRun || streams.IsAppended(r.Out) {
 		return
 	}
-	if !streams.IsAppended(r.Out) {
-		if _, err := r.record.ForgetStdout(path); err != nil { // the shell has emptied the output of an earlier run
-			r.notify("Warning: %v", err)
-		}
-		return
-	}
-
-	isLog := history.IsLog(path) || streams.Path(r.Err) == path
-	if !isLog && history.IsWithin(path, r.script.Origin.Step.Project) {
-		r.news.Warnf("%s is not recorded as an output, because of >>. So consort status cannot tell when that file, "+
-			"or a result made from it, is out of date.", safeLine(project.Dir{Here: realPath(".")}.Shown(path)))
+	if _, err := r.record.ForgetStdout(path); err != nil {
+		r.notify("Warning: %v", err)
 	}
 }
 
-// notePrinted lets "consort status" recognise the file of "| tee table.txt".
-func (r *scriptRun) notePrinted(step *history.Step) {
-	if r.printed != nil && !step.IsDelivered && script.IsDistinctive(r.printed.Size) {
-		step.Printed = r.printed.SHA256()
+// notePrinted lets "consort status" recognise the files of ">>table.txt" and "| tee table.txt".
+func (r *scriptRun) notePrinted(origin *receive.Origin) {
+	text := r.printed
+	if origin.Stream != nil {
+		text = origin.Stream.Written
+	}
+	step := origin.Step
+	if text == nil || step.IsDelivered {
+		return
+	}
+
+	path := streams.Path(r.Out)
+	isTable := path == filepath.Join(step.Dir, step.PrintedTo) && history.IsWithin(path, step.Project)
+	isLog := history.IsLog(path) || streams.Path(r.Err) == path
+	step.Printed = history.Print{
+		SHA256: text.SHA256(), Size: text.Size, FirstLine: text.FirstLine(), Ended: time.Now(), IsTable: isTable && !isLog,
+	}
+	if path != "" {
+		return
+	}
+	if err := r.record.ForgetRemadeStdout(step); err != nil {
+		r.notify("Warning: %v", err)
 	}
 }
 

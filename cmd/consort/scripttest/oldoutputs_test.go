@@ -1,10 +1,14 @@
 package scripttest
 
 import (
+	"strings"
 	"testing"
 
 	"consort/shared/testenv"
 )
+
+// onlyStates removes the command and the age from the lines of "consort status".
+const onlyStates = "sed -E 's/^([^ ]+) .* now +/\\1 /'"
 
 func TestOldLinesConcernOnlyTheirFile(t *testing.T) {
 	u := atDev(t)
@@ -13,8 +17,7 @@ func TestOldLinesConcernOnlyTheirFile(t *testing.T) {
 	u.ok(in + `echo 1 >par; echo 'cat par >snap.txt; cat par >>run.hst' >sim.sh; echo 'cat snap.txt >fig.txt' >plot.sh
 		echo 'cat run.hst >mass.txt' >mass.sh; ` + all + "echo 2 >par; " + all + all + "true")
 
-	const states = "consort status | awk '{ $2 = $3 = \"\"; print }' | tr -s ' '"
-	u.ok(in+states, "snap.txt up to date", "fig.txt up to date", "mass.txt may be out of date: needs run.hst",
+	u.ok(in+"consort status | "+onlyStates, "snap.txt up to date", "fig.txt up to date", "mass.txt may be out of date: needs run.hst",
 		"run.hst may be out of date: run.hst has data from before par changed")
 	u.ok(in+"consort crate --dry-run fig.txt", "!Warning")
 	u.ok(in+"consort crate --dry-run run.hst", "Warning: out of date")
@@ -50,9 +53,68 @@ func TestPrintedFilesThatAreNoOutputs(t *testing.T) {
 	in := enter("printed")
 	u.ok(in+`echo 'cat p; cat p >res.txt' >sim.sh; echo 1 >p; consort run -q sim.sh >sim.out
 		echo 2 >p; consort run -q sim.sh >sim.out 2>&1; consort status --check`, "!sim.out")
+}
 
-	u.ok(in+"consort run -q sim.sh >>table.txt", "table.txt is not recorded as an output")
-	u.ok(in+"consort run -q sim.sh >>table.txt; consort run -q sim.sh >>all.log", "!not recorded")
+func TestTableOfSeveralJobs(t *testing.T) {
+	u := atDev(t)
+	for name, fill := range map[string]string{
+		"append": "echo '# n' >t.txt; for n in 1 2; do consort run -q sim.sh $n >>t.txt; done",
+		"tee":    "echo '# n' >t.txt; for n in 1 2; do consort run -q sim.sh $n | tee -a t.txt; done",
+		"loop":   "for n in 1 2; do consort run -q sim.sh $n; done >t.txt",
+	} {
+		in := enter("table-" + name)
+		steps := fill + "; consort run -q cp t.txt fig.txt; consort run -q sim.sh 3 >>all.log; consort status --check"
+		u.ok(in+`echo 'echo row $1 $(cat p$1)' >sim.sh; echo 1 | tee p1 p2 >p3; `+steps, "!Warning")
+		u.ok(in + "echo 2 >p3; consort status --check")
+		u.want(1, in+"echo 2 >p1; consort status --check | "+onlyStates+"; consort status --check",
+			"t.txt has what sim.sh 1 printed before p1 changed", "fig.txt may be out of date: t.txt has data from before p1")
+		u.ok(in+steps, "!Warning")
+		u.ok(in+"echo 3 >p2; consort status --check --accept p2", "!Warning")
+	}
+
+	in := enter("table-unread")
+	u.want(1, in+"echo 1 >p; consort run -q cat p >>t.txt; echo 2 >p; consort status --check", "t.txt has data from before p changed")
+}
+
+func TestSeveralCommandsAppendToOneFile(t *testing.T) {
+	u := atDev(t)
+	in := enter("appenders")
+	const all = "for n in 1 2 3; do consort run -q s.sh $n >r$n.txt; done; consort run -q cp all.txt fig.txt; "
+	const states = "consort status | " + onlyStates
+	u.ok(in + `echo 'x=$(cat p$1); echo $x >>all.txt; echo result $x' >s.sh; echo 1 | tee p1 p2 >p3; ` + all + "consort status --check")
+
+	u.ok(in+"echo 2 >p1; "+states, "r1.txt out of date", "r2.txt up to date", "r3.txt up to date",
+		"all.txt may be out of date", "fig.txt may be out of date: needs all.txt", "delete these before you run the commands: all.txt")
+	said := u.ok(in+all+states, "r1.txt up to date", "r2.txt up to date", "r3.txt up to date", "!No command",
+		"all.txt may be out of date: all.txt has data from before p1 changed", "fig.txt may be out of date: needs all.txt")
+	if n := strings.Count(said, "Warning"); n != 1 {
+		t.Errorf("%d warnings, want one", n)
+	}
+
+	u.ok(in+"rm all.txt; consort status | sed '1,/^To update/d' >../update; sh -e ../update; xargs <fig.txt; consort status --check", "2 1 1\n")
+	u.ok(in+"consort crate --dry-run fig.txt", "!included only because")
+}
+
+func TestCrateOfFailedBuildWarnsOnce(t *testing.T) {
+	testenv.Need(t, "make")
+	u := atDev(t)
+	in := enter("once")
+	u.ok(in+`echo 1 >a.in; printf 'out: a.o\n\tcp b.in out && cat a.o >>out\na.o: a.in\n\tcp a.in a.o\n' >Makefile
+		consort run -q make || echo 2 >b.in; consort run -q make; consort crate --dry-run out`,
+		"readers cannot repeat the build", "!a step is missing")
+}
+
+func TestEditConcernsOneProgramOfMake(t *testing.T) {
+	testenv.Need(t, "make", "cc")
+	u := atDev(t)
+	in := enter("spared")
+	const states = "consort status | " + onlyStates
+	u.ok(in + `printf '#include "n.h"\nint main(){return N;}\n' | tee tool.c >sim.c; echo '#define N 0' >n.h; echo 'all: sim tool' >Makefile
+		consort run -q make -s; consort run -q sh -c './sim; echo 1 >s.txt'; consort run -q sh -c './tool; echo 1 >t.txt'`)
+
+	u.ok(in+"echo >>tool.c; "+states, "tool out of date", "t.txt out of date", "sim up to date", "s.txt up to date", "!run sh -c './sim")
+	u.ok(in+"consort crate --dry-run s.txt", "!out of date")
+	u.ok(in+"echo >>n.h; "+states, "sim out of date", "s.txt out of date")
 }
 
 func TestMakefileWithTwoPrograms(t *testing.T) {
@@ -78,6 +140,7 @@ func TestTableSavedByTee(t *testing.T) {
 	const steps = "consort run -q fit.sh | tee t.txt; consort run -q cp t.txt fig.txt; consort status --check"
 	u.ok(in + `echo 'echo slope $(cat p)' >fit.sh; echo 1 >p; ` + steps)
 	u.want(1, in+"echo 2 >p; consort status --check",
-		"may be out of date: t.txt has data from before p changed", "t.txt has what fit.sh printed", ">t.txt")
+		"may be out of date: t.txt has data from before p changed", "t.txt has what fit.sh printed")
 	u.ok(in+steps, "!Warning")
+	u.ok(in+"consort run -q fit.sh >t.txt; echo 3 >p; "+steps, "!Warning")
 }

@@ -75,6 +75,8 @@ type Export struct {
 	withoutValues map[int]bool           // steps whose returned values are excluded
 	edits         []*reproduce.Temporary // have the edited records
 	recovered     map[string]string      // local paths of expired files, by SHA-256
+
+	isFailureExplained bool // reportOutdated has named all files that come from failed jobs
 }
 
 // Prepare decides and says what the crate will have. The other methods work while it calls use.

@@ -38,7 +38,8 @@ func (e *Export) reportOutdated(ctx context.Context, targets []Target) {
 	for _, warning := range unbuilt.sorted() {
 		e.Warnf("Warning: %s", warning)
 	}
-	files, command := status.New(record, e.Project, e.Dir).FailedBuilds(results, e.Shell)
+	files, command, isAll := status.New(record, e.Project, e.Dir).FailedBuilds(results, e.Shell)
+	e.isFailureExplained = isAll
 	if files != "" {
 		e.Warnf("Warning: readers cannot repeat the build, because make has kept these files from a failed run: %s. "+
 			"Move away any old results that your programs would continue from or keep, and export again after: %s",

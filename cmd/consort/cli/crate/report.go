@@ -3,6 +3,7 @@ package crate
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
@@ -78,7 +79,9 @@ func (e *Export) announce() error {
 		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(len(e.chosen)+len(e.study.Documents()), "file"))
 
 	for _, warning := range e.study.Warnings {
-		e.Warnf("Warning: %s", warning)
+		if !e.isFailureExplained || !strings.HasSuffix(warning, study.UnfinishedMaker) {
+			e.Warnf("Warning: %s", warning)
+		}
 	}
 	for _, typed := range e.Report.Unmatched {
 		e.Warnf("Warning: --without %s matches no file of the jobs. --dry-run lists the files.", typed)

@@ -60,7 +60,7 @@ func (u *useFinder) addJob(step int, j *userapi.JobRecord) {
 	for _, g := range j.FileGroups() {
 		if !u.isSeen[g] {
 			u.isSeen[g] = true
-			u.addGroup(j.Code, g)
+			u.addGroup(j, g)
 		}
 	}
 }
@@ -77,7 +77,9 @@ func (u *useFinder) namesHidden(j *userapi.JobRecord, result string) bool {
 	return source == nil || source.Definition.Script == nil || strings.Contains(source.Definition.Script.Line, "/"+names[i])
 }
 
-func (u *useFinder) addGroup(ref string, g *userapi.FileGroup) {
+func (u *useFinder) addGroup(j *userapi.JobRecord, g *userapi.FileGroup) {
+	ref := j.Code
+	isUpdated := u.updatedBy(j.ID)
 	source := u.study.Source(ref)
 	for _, f := range g.Files {
 		if f.Job == "" {
@@ -86,12 +88,23 @@ func (u *useFinder) addGroup(ref string, g *userapi.FileGroup) {
 
 		u.isPassedOn[f.SHA256] = true
 		name := u.study.NameOf(ref, f.Path)
-		if !f.Maybe || source == nil || reproduce.IsInCommand(source.Definition, f.Path) {
+		if !f.Maybe || isUpdated[f.SHA256] || source == nil || reproduce.IsInCommand(source.Definition, f.Path) {
 			u.useOf(f.Job).isCertain = true
 		} else if !u.patterns.excludes(named(name, script.ResultPath(source.Definition.Script.Directory, f.Path))) {
 			u.useOf(f.Job).maybeRead[name] = true
 		}
 	}
+}
+
+// updatedBy returns the SHA-256 of the files to which a job has appended. Only this machine's record can tell.
+func (e *Export) updatedBy(job string) set {
+	contents := set{}
+	for _, run := range e.runs[job] {
+		for _, in := range e.Record.LoadInputs(run).Files {
+			contents[in.SHA256] = contents[in.SHA256] || in.IsUpdated
+		}
+	}
+	return contents
 }
 
 // findExcludedSteps returns the ids of the steps that no subject needs any more. It notes those that are in doubt.

@@ -35,6 +35,7 @@ func (r *Record) Prune(dir string) {
 	}
 
 	r.spareOrigins(unwanted)
+	r.sparePrinters(unwanted)
 	for s := range unwanted {
 		r.Remove(s)
 	}

@@ -53,8 +53,7 @@ type Step struct {
 	Stdout string `json:"stdout,omitempty"`
 	// PrintedTo is the file that has got the command's standard output, also if it is no output. It is relative to Dir.
 	PrintedTo string `json:"printedTo,omitempty"`
-	// Printed is the SHA-256 of what the job has printed into a pipe, or into a file that is no output.
-	Printed string `json:"printed,omitempty"`
+	Printed   Print  `json:"printedText,omitzero"`
 	// References has each JOB or sweep:NAME whose results the command names, with the Key of its step or "".
 	References map[string]string `json:"references,omitempty"`
 	AtSite     string            `json:"atSite,omitempty"`   // where the outputs stay
@@ -184,18 +183,6 @@ func (s *Step) HasOutputsAt(path string) bool {
 // Line returns the script with its arguments and redirections.
 func (s *Step) Line() string {
 	return shellword.Join(s.Words) + shellword.Redirections(s.Stdin, s.Stdout, shellword.Quote)
-}
-
-// ForgetStdout takes a file from the step whose standard output it was, because another command writes to it too.
-func (r *Record) ForgetStdout(path string) (wasOutput bool, _ error) {
-	s := r.last(path).Step
-	if s == nil || s.Stdout == "" || filepath.Join(s.Dir, s.Stdout) != path {
-		return false, nil
-	}
-	r.LoadInputs(s)
-	s.Stdout = ""
-	delete(s.Outputs, path)
-	return true, r.Save(s)
 }
 
 // IsWithin reports whether a path is a directory or is below it.

@@ -17,6 +17,7 @@ type Set map[string]*makefile
 type makefile struct {
 	variables map[string]string
 	rules     []makeRule
+	function  string // what each function gives
 
 	settings []setting
 	recipes  []*recipe
@@ -37,7 +38,9 @@ func isMain(file string) bool {
 }
 
 // Parse takes the texts of the makefiles that a job has read, by path. dir is the job's working directory.
-func Parse(dir string, texts map[string]string) Set {
+func Parse(dir string, texts map[string]string) Set { return parse(dir, texts, "") }
+
+func parse(dir string, texts map[string]string, function string) Set {
 	included := ""
 	mains := map[string]string{dir: ""}
 	for _, file := range slices.Sorted(maps.Keys(texts)) {
@@ -50,8 +53,8 @@ func Parse(dir string, texts map[string]string) Set {
 
 	all := Set{}
 	for dir, text := range mains {
-		m := parseMakefile(included + text)
-		m.rules = append(m.rules, parseMakefile(withoutElse(included+text)).rules...)
+		m := parseMakefile(included+text, function)
+		m.rules = append(m.rules, parseMakefile(withoutElse(included+text), function).rules...)
 		all[dir] = m
 	}
 	return all
@@ -127,11 +130,12 @@ var (
 	makeAssignment  = lazyregexp.New(`^\s*(?:export\s+|override\s+)?([\w.-]+)\s*(:*=|\?=|\+=)(.*)`)
 	conditionWord   = lazyregexp.New(`^(ifn?eq|ifn?def|else|endif)\b`)
 	choosesMakefile = lazyregexp.New(`^(-[a-zA-Z]*[Cf]|--(directory|file|makefile))`)
+	compiled        = lazyregexp.New(`(?i)^\.(o|c(|c|pp|xx|u)|f(|or|\d\d))$`)
 	makeReference   = lazyregexp.New(`\$([({][^(){}]*[)}]|\w)`)
 )
 
-func parseMakefile(text string) *makefile {
-	m := &makefile{variables: map[string]string{}}
+func parseMakefile(text, function string) *makefile {
+	m := &makefile{variables: map[string]string{}, function: function}
 	var current *recipe
 	for whole := range strings.Lines(strings.NewReplacer("\\\r\n", " ", "\\\n", " ").Replace(text)) {
 		line, _, _ := strings.Cut(whole, "#")
@@ -194,6 +198,9 @@ func (m *makefile) expand(text string) string {
 
 // valueOf takes NAME, or NAME:.c=.o.
 func (m *makefile) valueOf(reference string) string {
+	if strings.ContainsAny(strings.TrimSpace(reference), " \t") && !strings.Contains(strings.Fields(reference)[0], ":") {
+		return m.function
+	}
 	name, change, _ := strings.Cut(reference, ":")
 	from, to, isChanged := strings.Cut(change, "=")
 	if !isChanged {

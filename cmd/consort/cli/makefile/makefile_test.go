@@ -15,7 +15,7 @@ func TestPrerequisitesInMakefiles(t *testing.T) {
 		{"all: m paper.pdf\nm: CC = notes\nm: a ; cat notes\npaper.pdf: ms.tex\n", ".", "m", "a"},
 		{"A = $(A) a\nm: $(wildcard *.tex) b\nb: m\nc: $(A)\n", ".", "m", "b m"},
 	} {
-		got := strings.Join(slices.Sorted(maps.Keys(parseMakefile(c.text).needs(c.dir, []string{c.made}, nil))), " ")
+		got := strings.Join(slices.Sorted(maps.Keys(parseMakefile(c.text, "").needs(c.dir, []string{c.made}, nil))), " ")
 		if got != c.want {
 			t.Errorf("%s needs %q, want %q, according to:\n%s", c.made, got, c.want, c.text)
 		}

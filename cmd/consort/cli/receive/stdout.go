@@ -34,7 +34,7 @@ func (o *Origin) cutStdout(d *delivery.Delivery, out *Outputs) *delivery.File {
 
 // takeStdout completes the file, and records it if it holds exactly the result.
 func (o *Origin) takeStdout(ctx context.Context, d *delivery.Delivery, printed *delivery.File) error {
-	if o.Stream != nil && o.Stream.SHA256() != printed.SHA256 && !o.Stream.IsShared() {
+	if o.Stream != nil && o.Stream.Written.SHA256() != printed.SHA256 && !o.Stream.IsShared() {
 		if err := o.fillStream(d, printed); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -11,10 +12,10 @@ import (
 // Many codes append to a history file, and never read it. The old lines of such a file concern only the file itself and
 // its readers, and not the other outputs of the run.
 
-// onlyAppends reports whether a run has added to its command's earlier output without reading it. Only access times
+// onlyAppends reports whether a run has added to an earlier output without reading it. Only access times
 // show that, because a watcher cannot tell whether a writer also reads.
 func (p *Project) onlyAppends(s *history.Step, in history.Input) bool {
-	if !in.IsUpdated || in.Access == script.Read || !slices.Equal(in.Writers, []string{s.Key()}) {
+	if !in.IsUpdated || in.Access == script.Read {
 		return false
 	}
 	inputs := p.record.LoadInputs(s)
@@ -48,35 +49,64 @@ func (p *Project) continuedRun(s *history.Step, output string) *history.Step {
 	return p.continued[s][p.withoutLinks(output)]
 }
 
+// judgeAppended looks at the lines that a task's own command, or a later one, has left in an earlier round. The lines of
+// the steps before it follow their tasks, see inheritLines.
 func (p *Project) judgeAppended(ctx context.Context, t *task, in input) {
+	if in.maker != nil && !t.hasRepeated(in) {
+		return
+	}
+	path := p.withoutLinks(in.path)
 	source := p.changedSourceOf(ctx, p.origin(t.done, in.path, in.Input), in.path)
 	if source == "" {
 		return
 	}
-	path := p.withoutLinks(in.path)
-	t.withOldLines = append(t.withOldLines, path)
+
+	t.noteOldLines(path, p.oldDataReason(in.path, source))
 	if exists(path) {
-		p.stale[path] = p.oldDataReason(in.path, source)
+		p.stale[path] = t.withOldLines[path]
 		p.staleSources[source] = true
 	}
 }
 
+func (t *task) noteOldLines(path, reason string) {
+	if t.withOldLines == nil {
+		t.withOldLines = map[string]string{}
+	}
+	t.withOldLines[path] = cmp.Or(t.withOldLines[path], reason)
+}
+
+// inheritLines passes the state of a task to the file to which t has appended, and not to t's other outputs.
+func (p *Project) inheritLines(t *task, n need, willChange bool) {
+	path := p.withoutLinks(n.path)
+	switch {
+	case n.withOldLines[path] != "":
+		t.noteOldLines(path, n.withOldLines[path])
+	case !n.state.IsSettled():
+		t.noteOldLines(path, "it has lines from "+title(n.last()))
+	}
+
+	if willChange {
+		t.repeat("")
+		t.obstacle = cmp.Or(t.obstacle, n.obstacle)
+	}
+}
+
 // inheritOldLines doubts the reader of a file with old lines. Once the file is gone, new runs correct the reader.
-func (p *Project) inheritOldLines(t *task, in input) {
-	if in.maker == nil || !slices.Contains(in.maker.withOldLines, p.withoutLinks(in.path)) {
+func (p *Project) inheritOldLines(t *task, n need) {
+	if n.withOldLines[p.withoutLinks(n.path)] == "" {
 		return
 	}
-	if exists(in.path) {
-		t.find(t.doubt(), "needs "+p.shown(in.path))
+	if exists(n.path) {
+		t.find(t.doubt(), "needs "+p.shown(n.path))
 	} else {
-		t.outdate(t.doubt(), "needs "+p.shown(in.path))
+		t.outdate(t.doubt(), "needs "+p.shown(n.path))
 	}
 }
 
 // oldLinesApart returns the outputs that need a line of their own, because the other outputs of a task are correct.
-func (p *Project) oldLinesApart(t *task) []string {
+func (t *task) oldLinesApart() []string {
 	if !t.state.IsSettled() && !t.isIntact {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(t.withOldLines), func(path string) bool { return p.stale[path] == "" })
+	return slices.DeleteFunc(slices.Clone(t.files), func(path string) bool { return t.withOldLines[path] == "" || !exists(path) })
 }

@@ -34,7 +34,10 @@ func (p *Project) HasOldSource(ctx context.Context, disk *history.Disk, path, id
 		}
 		p.propagate()
 	}
-	hasOldLines := slices.ContainsFunc(maker.withOldLines, func(output string) bool { return slices.Contains(outputs, output) })
+	hasOldLines := slices.ContainsFunc(outputs, func(output string) bool { return maker.withOldLines[output] != "" })
+	if slices.Contains(maker.spared, path) {
+		return false
+	}
 	return maker.state == Outdated || maker.state == MaybeOutdated || hasOldLines
 }
 
@@ -52,8 +55,9 @@ func (p *Project) UnbuiltEdits(ctx context.Context, disk *history.Disk, path, id
 type Result struct{ Path, ID string }
 
 // FailedBuilds returns the files that make has kept from failed runs in the steps that lead to some results. The command
-// builds them again, and repeats the later steps. Call it in place of all other methods.
-func (p *Project) FailedBuilds(results []Result, shell Shell) (files, command string) {
+// builds them again, and repeats the later steps. isAll is false if other steps have failed too. Call it in place of all
+// other methods.
+func (p *Project) FailedBuilds(results []Result, shell Shell) (files, command string, isAll bool) {
 	var makers []*task
 	for _, r := range results {
 		if t := p.taskOf(r.Path, r.ID); t != nil {
@@ -62,20 +66,25 @@ func (p *Project) FailedBuilds(results []Result, shell Shell) (files, command st
 	}
 
 	var kept []string
+	isAll = true
 	for _, t := range inOrder(makers) {
 		for _, path := range t.files {
-			if s := p.makerOf(path); s != nil && s.IsMake() && s.HasFailed {
+			switch s := p.makerOf(path); {
+			case s == nil || !s.HasFailed:
+			case s.IsMake():
 				kept = append(kept, path)
 				t.buildsAll = true
+			default:
+				isAll = false
 			}
 		}
 		t.mustRun = t.buildsAll || slices.ContainsFunc(t.needs, func(n need) bool { return n.mustRun })
 		t.mustForce = t.mustRun
 	}
 	if kept == nil {
-		return "", ""
+		return "", "", false
 	}
-	return p.some(kept), shell.chain(p.commands(shell))
+	return p.some(kept), shell.chain(p.commands(shell)), isAll
 }
 
 // taskOf returns the task that has made a result, or nil.

@@ -45,6 +45,8 @@ func (p *Project) modulesIn(path string) modules {
 	return m
 }
 
+func (p *Project) definedModules(source string) []string { return p.modulesIn(source).defined }
+
 // changedModules returns the modules of a source, without those whose compiled file is still as a run has written it.
 // An edit of a comment or of a procedure's body leaves that file alone, and the module's users need no new build.
 func (p *Project) changedModules(s *history.Step, source string) []string {

@@ -51,6 +51,7 @@ type need struct {
 	isDoubt   bool   // the file may not have been read
 	isUsedUp  bool   // the file was rewritten or removed, so the other task must run each time
 	isOrder   bool   // both tasks write the file
+	isAppend  bool   // the file is used up, but only appended to
 }
 
 func (t *task) last() *history.Step { return t.steps[len(t.steps)-1] }
@@ -75,9 +76,6 @@ func (p *Project) collectTasks(latest *history.Step) (tasks []*task) {
 		}
 		if s.IsForgotten {
 			continue
-		}
-		if s.Printed != "" {
-			p.printers[s.Printed] = s
 		}
 		key := keys[s]
 		if p.byKey[key] == nil {

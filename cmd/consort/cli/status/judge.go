@@ -33,7 +33,8 @@ type verdict struct {
 	lacked   []string // these outputs
 	isIntact bool     // all other outputs are up to date
 
-	withOldLines []string // outputs, see appended.go
+	withOldLines map[string]string // outputs with the reasons, see appended.go
+	spared       []string          // outputs that no finding concerns, see spared.go
 
 	assumption string // under which it is up to date, see blind.go
 }
@@ -42,6 +43,9 @@ type verdict struct {
 var bySeverity = []State{UpToDate, Downloaded, Unknown, MaybeOutdated, Outdated, Failed}
 
 func (v *verdict) find(state State, reason string) {
+	if !state.IsSettled() {
+		v.spared = nil
+	}
 	if slices.Index(bySeverity, state) > slices.Index(bySeverity, v.state) {
 		v.state = state
 		v.reason = reason
@@ -123,6 +127,9 @@ func (p *Project) judge(ctx context.Context, t *task) {
 
 func (p *Project) judgeRun(ctx context.Context, t *task) {
 	s := t.done
+	if s.IsMake() {
+		t.spared = t.files
+	}
 	switch {
 	case s.HasFailed && s.Sweep != "":
 		t.outdate(Failed, "not all rows have completed")
@@ -173,7 +180,9 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 		t.block(name + " is retracted, and the sweep still has a row for that file")
 	case in.IsOfOtherRow, in.isLostRow(): // see judgeRows
 	case change == history.Edited:
+		spared := p.notBuiltFrom(t, in.path)
 		t.outdate(state, name+" has changed")
+		t.spared = spared
 	case change == history.Missing && in.maker != nil && in.maker.last().Kind == history.Download:
 		in.maker.outdate(Outdated, name+" is missing")
 		if made, _ := p.record.At(p.withoutLinks(in.path)); made.SHA256 != in.SHA256 {
@@ -377,6 +386,17 @@ func (p *Project) inherit(t *task, n need) {
 			t.repeat("but " + title(n.last()) + " will overwrite " + p.shown(n.path))
 		}
 		return
+	}
+
+	if n.isAppend {
+		p.inheritLines(t, n, willChange)
+		return
+	}
+	if n.path != "" {
+		p.inheritOldLines(t, n)
+		if !n.isUsedUp && n.state != UpToDate && n.lacking == "" && slices.Contains(n.spared, p.withoutLinks(n.path)) {
+			return
+		}
 	}
 
 	state := n.state

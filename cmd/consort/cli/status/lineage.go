@@ -52,7 +52,6 @@ func (p *Project) hasChanged(ctx context.Context, s *history.Step, path string, 
 
 func (p *Project) judgeLineage(ctx context.Context, t *task) {
 	for _, in := range t.inputs {
-		p.inheritOldLines(t, in)
 		isOfEarlierRun := in.maker == nil || slices.Contains(in.maker.leftover, p.withoutLinks(in.path))
 		if isOfEarlierRun && in.Writers != nil && p.compare(ctx, in.path, in.Input) == history.Same {
 			p.judgeKept(ctx, t, in.path, p.origin(t.done, in.path, in.Input))
@@ -60,11 +59,11 @@ func (p *Project) judgeLineage(ctx context.Context, t *task) {
 	}
 
 	for _, in := range t.usedUp {
-		if in.maker != nil && in.maker.hasWritten(p.withoutLinks(in.path)) {
-			continue
-		}
 		if p.onlyAppends(t.done, in.Input) {
 			p.judgeAppended(ctx, t, in)
+			continue
+		}
+		if in.maker != nil && in.maker.hasWritten(p.withoutLinks(in.path)) {
 			continue
 		}
 		isStale := p.judgeKept(ctx, t, in.path, p.origin(t.done, in.path, in.Input))

@@ -2,29 +2,74 @@ package status
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"consort/cmd/consort/cli/history"
 )
 
-// The file of "consort run fit.py | tee table.txt" is no output, and no command can update it. But its content shows
-// which run has printed it.
+// The files of "consort run fit.py >>table.txt" and "… | tee table.txt" are no outputs, and no command can update them.
+// But they and their readers are doubted when a source of a run that has printed them changes.
+
+// oldPrint is the standard output of a run from before an edit.
+type oldPrint struct {
+	printer *history.Step
+	source  string
+}
+
+// oldPrintIn returns the first such text in a file, or nil. sha256 is the file's checksum, or "".
+func (p *Project) oldPrintIn(ctx context.Context, path, sha256 string) *oldPrint {
+	if old, isKnown := p.oldPrints[path]; isKnown {
+		return old
+	}
+	p.oldPrints[path] = nil
+
+	for _, s := range p.printers.Of(path, sha256) {
+		if p.byStep[s] == nil {
+			continue
+		}
+		if _, isSource := p.inputsOf(s)[path]; isSource && s.Table() != path { // as with "head -1 FILE"
+			continue
+		}
+		if source := p.changedSource(ctx, s); source != "" && source != path {
+			p.oldPrints[path] = &oldPrint{s, source}
+			break
+		}
+	}
+	return p.oldPrints[path]
+}
 
 func (p *Project) judgePrinted(ctx context.Context, t *task) {
 	for _, in := range t.inputs {
-		printer := p.printers[in.SHA256]
-		if printer == nil || in.maker != nil || p.byStep[printer] == t || !in.IsReadData() {
+		if in.maker != nil || !in.IsReadData() || p.compare(ctx, in.path, in.Input) != history.Same {
 			continue
 		}
-		source := p.changedSource(ctx, printer)
-		if source == "" || p.compare(ctx, in.path, in.Input) != history.Same {
-			continue
-		}
-
-		t.find(MaybeOutdated, p.oldDataReason(in.path, source))
-		if !p.isExplained[in.path] {
-			p.isExplained[in.path] = true
-			p.notef("%s has what %s printed before %s changed. Run that command again. If you write >%[1]s after the "+
-				"command, Consort records the file as an output.", p.shown(in.path), title(printer), p.shown(source))
+		if old := p.oldPrintIn(ctx, in.path, in.SHA256); old != nil {
+			t.find(MaybeOutdated, p.oldDataReason(in.path, old.source))
 		}
 	}
+}
+
+// printedEntries has a line and a warning for each such file that is a table, or that a task has read.
+func (p *Project) printedEntries(ctx context.Context) (entries []Entry) {
+	for _, s := range p.record.Steps() {
+		table := s.Table()
+		if table == "" || !history.IsWithin(table, p.top) {
+			continue
+		}
+		if _, isOutput := p.record.At(table); !isOutput {
+			p.oldPrintIn(ctx, table, "")
+		}
+	}
+
+	for _, path := range slices.Sorted(maps.Keys(p.oldPrints)) {
+		old := p.oldPrints[path]
+		if old == nil {
+			continue
+		}
+		entries = append(entries, p.entry(old.printer, []string{path}, MaybeOutdated, p.oldDataReason(path, old.source)))
+		p.notef(`%s has what %s printed before %s changed. Make that file again without the old lines. If these lines `+
+			`are still wanted, run "consort status --accept %[3]s".`, p.shown(path), title(old.printer), p.shown(old.source))
+	}
+	return entries
 }

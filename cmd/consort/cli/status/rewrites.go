@@ -50,7 +50,10 @@ func (p *Project) callsScriptOf(caller, t *task) bool {
 func (p *Project) addUsedUp(t *task, in input) {
 	if writers := p.writersBefore(t, in.Input); writers != nil {
 		in.maker = writers[len(writers)-1]
-		t.needs = append(t.needs, need{task: in.maker, path: in.path, isUsedUp: true, isDoubt: in.Access != script.Read})
+		t.needs = append(t.needs, need{
+			task: in.maker, path: in.path, isUsedUp: true, isDoubt: in.Access != script.Read,
+			isAppend: p.onlyAppends(t.done, in.Input),
+		})
 	}
 
 	isOldOutput := in.maker == nil && in.Job != "" && in.Access != script.Read && !in.IsUpdated
@@ -103,7 +106,7 @@ func (t *task) hasRepeated(in input) bool {
 func (p *Project) judgeUsedUp(t *task) {
 	for _, in := range t.usedUp {
 		if t.hasRepeated(in) { // no command, because it would discard a checkpoint that was continued on purpose
-			t.find(MaybeOutdated, p.shown(in.path)+" was rewritten more than once")
+			p.doubtRepeated(t, in)
 		}
 		if !p.facts.isRetracted(in.path, in.Job, in.Result, in.Content) {
 			continue
@@ -117,11 +120,23 @@ func (p *Project) judgeUsedUp(t *task) {
 	}
 }
 
+func (p *Project) doubtRepeated(t *task, in input) {
+	reason := p.shown(in.path) + " was rewritten more than once"
+	if p.onlyAppends(t.done, in.Input) {
+		t.noteOldLines(p.withoutLinks(in.path), reason)
+	} else {
+		t.find(MaybeOutdated, reason)
+	}
+}
+
 // warnOfRepeats names a file that has got, or will get, one update twice.
 func (p *Project) warnOfRepeats(t *task) {
 	var appender *task
 	var appended []string
 	for _, in := range t.usedUp {
+		if p.onlyAppends(t.done, in.Input) && p.stale[p.withoutLinks(in.path)] != "" { // see warnOfStaleFiles
+			continue
+		}
 		isDue := t.mustRun && t.obstacle == "" && exists(in.path)
 		if in.maker == nil && isDue {
 			p.notef("%s rewrites %s, and no step restores the original. A new run starts from the rewritten file, "+

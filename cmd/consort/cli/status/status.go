@@ -7,9 +7,9 @@
 //   - edits.go: outputs that the user has edited
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
-//   - appended.go: files to which each run only appends
+//   - appended.go: files to which runs only append; spared.go: the files of a make that an edit does not concern
 //   - series.go: numbered files that a shorter run has left over
-//   - printed.go: files that hold what a job has printed into a pipe
+//   - printed.go: files that hold what jobs have printed, and are no outputs
 //   - blind.go: the files that a job may have read, and that no other rule compares
 //   - onlynode.go: edits of files that only the job's node is known not to have read
 //   - failures.go: commands that may fail again
@@ -80,8 +80,8 @@ type Project struct {
 	tasks     []*task // those of the report, in order
 	byKey     map[string]*task
 	byStep    map[*history.Step]*task
-	printers  map[string]*history.Step // the last run by its history.Step.Printed
-	downloads map[string]time.Time     // by job or sweep
+	printers  *history.Printers
+	downloads map[string]time.Time // by job or sweep
 
 	resolved  map[string]string                          // see withoutLinks
 	listed    map[string]map[string][]string             // history.Families by directory
@@ -90,6 +90,7 @@ type Project struct {
 	modules   map[string]modules                         // see modulesIn
 	restarted map[*history.Step]map[string]*history.Step // see restarterOf
 	continued map[*history.Step]map[string]*history.Step // see continuedRun
+	oldPrints map[string]*oldPrint                       // see oldPrintIn
 	changed   map[*history.Step]string                   // see changedSource
 
 	isIntermediate map[string]bool   // by path without links; also what "make clean" has removed
@@ -112,7 +113,7 @@ func New(record *history.Record, top, here string) *Project {
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
-		modules: map[string]modules{}, printers: map[string]*history.Step{},
+		modules: map[string]modules{}, printers: record.Printers(), oldPrints: map[string]*oldPrint{},
 		restarted: map[*history.Step]map[string]*history.Step{},
 		continued: map[*history.Step]map[string]*history.Step{},
 	}
@@ -152,6 +153,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 		p.warnOfRepeats(t)
 		p.warnOfStages(t)
 	}
+	r.Entries = append(r.Entries, p.printedEntries(ctx)...)
 	r.UpToDate = !slices.ContainsFunc(r.Entries, func(e Entry) bool { return !e.State.IsSettled() })
 	r.Warnings = append(p.warnings, p.unbuiltWarnings(ctx, p.tasks)...)
 	r.Hints = append(r.Hints, p.mentionHints(shell)...)
@@ -166,7 +168,7 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 	case t.isIntact:
 		entries = p.lackingEntries(t)
 	case t.done != nil:
-		e := p.entry(t.done, without(p.shownFiles(t), p.oldLinesApart(t)), t.state, t.reason)
+		e := p.entry(t.done, without(p.shownFiles(t), slices.Concat(t.oldLinesApart(), t.sparedApart())), t.state, t.reason)
 		if t.state == UpToDate {
 			e.Reason = cmp.Or(e.Reason, t.assumption)
 		}
@@ -176,10 +178,15 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 		if len(e.Files) > 0 || t.mustRun && !t.state.IsSettled() {
 			entries = append(entries, e)
 		}
+		if spared := t.sparedApart(); len(spared) > 0 {
+			entries = append(entries, p.entry(t.done, spared, UpToDate, ""))
+		}
+	}
+	if old := t.oldLinesApart(); len(old) > 0 {
+		entries = append(entries, p.entry(t.done, old, MaybeOutdated, t.withOldLines[old[0]]))
 	}
 
-	stale := p.oldLinesApart(t)
-	var left []string
+	var stale, left []string
 	for _, path := range t.leftover {
 		if p.stale[path] != "" {
 			stale = append(stale, path)
@@ -213,7 +220,7 @@ func (p *Project) lackingEntries(t *task) []Entry {
 	}
 	entries := []Entry{p.entry(t.done, lacked, t.state, reason)}
 
-	others := slices.DeleteFunc(without(t.files, p.oldLinesApart(t)), func(path string) bool {
+	others := slices.DeleteFunc(without(t.files, t.oldLinesApart()), func(path string) bool {
 		_, isLacked := slices.BinarySearch(lacked, path)
 		return isLacked || !exists(path)
 	})

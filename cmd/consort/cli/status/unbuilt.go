@@ -73,7 +73,8 @@ func (p *Project) makefilesOf(s *history.Step) map[string]string {
 // isIncluded reports whether a header is part of one of some files. A compiler's .d file knows that. Otherwise a source
 // must include the header: a prerequisite of the file, or an input with the name of the object.
 func (p *Project) isIncluded(s *history.Step, files []string, header string) bool {
-	includers := p.includersOf(s, header)
+	changedModules := func(source string) []string { return p.changedModules(s, source) }
+	includers := p.includersAmong(p.record.LoadInputs(s).Files, header, changedModules)
 	if includers == nil {
 		return false
 	}
@@ -107,13 +108,12 @@ func (p *Project) isIncluded(s *history.Step, files []string, header string) boo
 
 func withoutExt(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) }
 
-// includersOf returns the inputs of a run that include a header, directly or through other headers. A source
-// that uses a Fortran module counts as including the module's source.
-func (p *Project) includersOf(s *history.Step, header string) []string {
-	inputs := p.record.LoadInputs(s).Files
+// includersAmong returns the inputs that include a header, directly or through other headers. A source that uses one of
+// the Fortran modules of another source counts as including that source.
+func (p *Project) includersAmong(inputs map[string]history.Input, header string, modulesOf func(string) []string) []string {
 	found := []string{header}
 	for i := 0; i < len(found); i++ {
-		changed := p.changedModules(s, found[i])
+		changed := modulesOf(found[i])
 		isChanged := func(module string) bool { return slices.Contains(changed, module) }
 		for path := range inputs {
 			isMeant := func(name string) bool {

@@ -1,9 +1,6 @@
 package streams
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"hash"
 	"io"
 	"os"
 )
@@ -14,9 +11,9 @@ type Output struct {
 	Path   string // absolute, without links
 	HasGap bool   // a part of what the job has printed is missing
 
-	file    *os.File
-	written int64
-	sum     hash.Hash
+	Written *Digest // by this command
+
+	file *os.File
 }
 
 // OpenOutput returns nil unless out is an empty regular file that is not appended to, and differs from messages.
@@ -29,23 +26,19 @@ func OpenOutput(out, messages any) *Output {
 	if path == "" {
 		return nil
 	}
-	return &Output{Path: path, file: f, sum: sha256.New()}
+	return &Output{Path: path, Written: NewDigest(), file: f}
 }
 
 func (o *Output) Write(data []byte) (int, error) {
 	n, err := o.file.Write(data)
-	o.written += int64(n)
-	o.sum.Write(data[:n])
+	_, _ = o.Written.Write(data[:n]) // it cannot fail
 	return n, err
 }
-
-// SHA256 returns the checksum of what this command has written.
-func (o *Output) SHA256() string { return hex.EncodeToString(o.sum.Sum(nil)) }
 
 // IsShared reports whether another process has added to the file, or has shortened it.
 func (o *Output) IsShared() bool {
 	info := Stat(o.file)
-	return info == nil || info.Size() != o.written || !isAt(o.file, o.written)
+	return info == nil || info.Size() != o.Written.Size || !isAt(o.file, o.Written.Size)
 }
 
 // Rewind empties the file, unless it is shared.
@@ -57,8 +50,7 @@ func (o *Output) Rewind() error {
 		return err
 	}
 
-	o.written = 0
-	o.sum.Reset()
+	o.Written = NewDigest()
 	o.HasGap = false
 	_, err := o.file.Seek(0, io.SeekStart)
 	return err
