@@ -79,7 +79,12 @@ var taskNumber = lazyregexp.New(`^(0|[1-9]\d{0,8})$`)
 func IsTask(text string) bool { return taskNumber.MatchString(text) }
 
 // TaskList is the reverse of ParseArray, for ascending tasks without a limit.
-func TaskList(tasks []int) string {
+func TaskList(tasks []int) string { return joinTasks(tasks, true) }
+
+// TaskRanges is TaskList for scancel, which refuses steps such as 1-9:2.
+func TaskRanges(tasks []int) string { return joinTasks(tasks, false) }
+
+func joinTasks(tasks []int, hasSteps bool) string {
 	var parts []string
 	for len(tasks) > 0 {
 		n := 1
@@ -89,7 +94,7 @@ func TaskList(tasks []int) string {
 		switch {
 		case n > 1 && tasks[1]-tasks[0] == 1:
 			parts = append(parts, fmt.Sprintf("%d-%d", tasks[0], tasks[n-1]))
-		case n > 2:
+		case n > 2 && hasSteps:
 			parts = append(parts, fmt.Sprintf("%d-%d:%d", tasks[0], tasks[n-1], tasks[1]-tasks[0]))
 		default:
 			parts = append(parts, strconv.Itoa(tasks[0]))

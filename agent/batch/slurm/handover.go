@@ -106,7 +106,7 @@ func joinTasks(refs []batch.Ref) (ids []string) {
 	for _, array := range slices.Sorted(maps.Keys(tasksOf)) {
 		tasks := slices.Compact(slices.Sorted(slices.Values(tasksOf[array])))
 		for some := range slices.Chunk(tasks, maxTasksInID) {
-			ids = append(ids, array+"_["+sbatch.TaskList(some)+"]")
+			ids = append(ids, array+"_["+sbatch.TaskRanges(some)+"]")
 		}
 	}
 	return ids

@@ -11,10 +11,10 @@ import (
 
 func TestTasksAreCancelledTogether(t *testing.T) {
 	var refs []batch.Ref
-	for id := range strings.FieldsSeq("7_2 5 7_0 7_1 8_4 7_9") {
+	for id := range strings.FieldsSeq("7_2 5 7_0 7_1 8_4 7_9 8_6 8_8") {
 		refs = append(refs, batch.Ref{ID: id})
 	}
-	if got, want := strings.Join(joinTasks(refs), " "), "5 7_[0-2,9] 8_[4]"; got != want {
+	if got, want := strings.Join(joinTasks(refs), " "), "5 7_[0-2,9] 8_[4,6,8]"; got != want {
 		t.Errorf("scancel gets %s, want %s", got, want)
 	}
 }

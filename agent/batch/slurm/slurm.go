@@ -210,7 +210,8 @@ func selectNames(refs []batch.Ref) []string {
 func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
 	for some := range slices.Chunk(joinTasks(refs), maxRefs) {
 		args := append([]string{"--quiet"}, some...)
-		if _, err := s.query(ctx, "scancel", args...); err != nil && !strings.Contains(err.Error(), "Invalid job id") {
+		_, err := s.query(ctx, "scancel", args...)
+		if err != nil && !strings.Contains(err.Error(), "Invalid job id specified") { // that job has ended
 			return err
 		}
 	}

@@ -136,7 +136,7 @@ func cancelsLikeSlurm(u *user) {
 	u.want(3, "consort sweep wait cancel")
 	u.ok(in+"consort sweep get cancel; grep -vc test-only calls; ls", "cancelled at the site", "\n1\n", "!ran")
 
-	u.ok(in + "consort sbatch -J aborted --name aborted --hold --array=1-300 --wrap 'touch ran'")
+	u.ok(in + "consort sbatch -J aborted --name aborted --hold --array=1-599:2 --wrap 'touch ran'")
 	u.ok(in + "consort sbatch --wait --wrap true; consort run --chdir . --memory 100MiB true") // more tasks wait than the site has cores
 	u.ok("consort sweep abort aborted")
 	u.until("[ -z \"$(squeue -h -n aborted)\" ]")
@@ -246,4 +246,7 @@ func TestLargeArray(t *testing.T) {
 	u.ok("consort sweep abort large")
 	u.until("[ -z \"$(squeue -h -n large)\" ]")
 	u.ok(in+"sort -u ran | wc -l; wc -l ran", "100\n100 ran")
+
+	u.ok(in + "consort sbatch -J odd --name odd --hold --array=1-4999:2 --wrap true; consort sweep abort odd")
+	u.until("[ -z \"$(squeue -h -n odd)\" ]")
 }
