@@ -34,6 +34,8 @@ is out of date if its job read a file that has changed since, or that is itself 
 The command then prints the commands that bring everything up to date, in order. It takes them from this machine's
 record of your earlier commands, and runs nothing itself.
 
+With --check or -o json, deleted outputs are out of date too, unless they are intermediate files.
+
 Exit status with --check: 0 everything is up to date, 1 something is out of date or its state is unknown, 7 the files
 are up to date but the server could not be asked whether a result was retracted (marked as wrong).`,
 		`  consort status
@@ -95,6 +97,9 @@ func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) err
 	}
 
 	project := status.New(record.WithoutUndone(ctx, disk, top), top, here)
+	if !check && a.output != jsonFormat {
+		project.OverlookDeleted()
+	}
 	facts, unasked := a.askAbout(ctx, project)
 	report := project.Report(ctx, disk, facts, a.statusShell())
 	if ctx.Err() != nil {
@@ -227,11 +232,13 @@ func (a *App) printStatus(r *status.Report) error {
 	if a.output == jsonFormat {
 		return a.printJSON(r)
 	}
-	if len(r.Entries) == 0 {
+	if len(r.Entries) > 0 {
+		if err := a.printStatusTable(r.Entries); err != nil {
+			return err
+		}
+	} else if len(r.Hints) == 0 {
 		a.notifyLine("This machine has no record of outputs in %s. If you have moved or restored the project, add "+
 			"--moved-from with its old path.", r.Project)
-	} else if err := a.printStatusTable(r.Entries); err != nil {
-		return err
 	}
 
 	for _, warning := range r.Warnings {

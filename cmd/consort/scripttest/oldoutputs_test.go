@@ -31,9 +31,41 @@ func TestDeletedTrial(t *testing.T) {
 	u := atDev(t)
 	in := enter("trial")
 	u.ok(in + `echo 1 >par; echo 'mkdir t; cat par >t/a; cat par >t/b' >m.sh; consort run -q m.sh`)
-	u.ok(in+"rm -r t; consort status", "2 outputs are missing")
-	u.ok(in+"echo 2 >par; consort status", "consort status --forget t/a")
-	u.ok(in+"consort status --forget t/a", "!out of date")
+	u.want(1, in+"rm -r t; consort status --check", "2 outputs are missing")
+	u.want(1, in+"echo 2 >par; consort status --check", "consort status --forget t/a")
+	u.ok(in+"consort status", "Deleted outputs are not listed: t/a, t/b.", "!out of date", "!To update", "!no record")
+	u.ok(in+"consort run -q cp par kept; consort status --check --ignore t", "!t/a")
+}
+
+func TestDeletedSideOutput(t *testing.T) {
+	u := atDev(t)
+	in := enter("side")
+	u.ok(in + `echo 1 >par; echo 'cat par >a.txt; echo 2 >a.msg' >s.sh; consort run -q s.sh; consort run -q cp a.txt fig.txt`)
+	u.ok(in+"rm a.msg; consort status", "not listed: a.msg", "!out of date", "!To update")
+	u.want(1, in+"consort status --check", "a.msg is missing", "consort run s.sh")
+	u.ok(in+"consort status -o json | jq .upToDate", "false")
+	u.ok(in+"rm a.txt; echo 2 >par; consort status", "needs a.txt", "consort run s.sh")
+}
+
+func TestModuleOfFailedBuild(t *testing.T) {
+	testenv.Need(t, "gfortran", "make")
+	u := atDev(t)
+	in := enter("module")
+	const build = "consort run -q gfortran -o p m.f90 p.f90"
+	u.ok(in+`printf 'module m\ninteger :: k=1\nend module\n' >m.f90; printf 'use m\nprint *, k +\nend\n' >p.f90
+		`+build+" || sed -i 's/ +//' p.f90; "+build+`; consort run -q ./p >o.txt; consort status --check
+		consort crate --dry-run o.txt`, "!Warning")
+
+	u.ok(in + "consort run -q gfortran -c m.f90; consort run -q sh -c 'grep -c use *.f90; gfortran -o q p.f90 m.o'")
+	u.ok(in+"consort prov show q", "m.mod")
+
+	const runMake = "consort run -q make"
+	u.ok(in+`printf 'p: m.o p.o\n\tgfortran -o p m.o p.o\np.o: m.mod\n%%.o: %%.f90\n\tgfortran -c $<\n' >Makefile
+		rm *.o *.mod p q; mv p.f90 good; echo bad >p.f90; `+runMake+" || cp good p.f90; "+runMake+" -B; "+runMake, "'p' is up to date")
+	const export = "; consort run -q ./p >o.txt; consort crate --dry-run o.txt"
+	u.ok(in+"true"+export, "!Warning")
+	u.ok(in+"echo >>p.f90; "+runMake+export, "from a failed run: m.mod. Move away these files")
+	u.ok(in+"rm m.mod; "+runMake+" -B"+export, "!Warning")
 }
 
 func TestShorterRunLeavesSnapshots(t *testing.T) {

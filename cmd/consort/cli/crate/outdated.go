@@ -42,7 +42,8 @@ func (e *Export) reportOutdated(ctx context.Context, targets []Target) {
 	e.isFailureExplained = isAll
 	if files != "" {
 		e.Warnf("Warning: readers cannot repeat the build, because make has kept these files from a failed run: %s. "+
-			"Move away any old results that your programs would continue from or keep, and export again after: %s",
+			"Move away these files, and any old results that your programs would continue from or keep. Export again "+
+			"after: %s",
 			files, command)
 	}
 	if len(names) > 0 {

@@ -38,6 +38,9 @@ func (d *Disk) CompareInput(ctx context.Context, path string, f Input) Change {
 	if f.Accepted.SHA256 != "" && d.Compare(ctx, path, f.Accepted.Content) == Same {
 		return Same
 	}
+	if f.Dependencies.hasOnlyGrown(path) {
+		return Same
+	}
 	if f.Code == "" && f.Accepted.Code == "" {
 		return Edited
 	}

@@ -57,6 +57,8 @@ type Input struct {
 	Accepted Accepted `json:"accepted,omitzero"`  // by "consort status --accept"
 	Makefile string   `json:"makefile,omitempty"` // the text, or the accepted text, if a run of make has received a makefile
 
+	Dependencies *Dependencies `json:"dependencies,omitempty"` // if the file is a dependency list
+
 	// If a job has produced the file:
 	Job    string `json:"job,omitempty"`
 	Result string `json:"result,omitempty"`
@@ -162,6 +164,7 @@ func (in *Inputs) Inherit(earlier *Inputs) {
 		case in.HasVersions && !old.IsOfRow && (!isReceived || !old.Allows(f)):
 			f.Content = Content{} // no content is right for all rows
 			f.Code = ""
+			f.Dependencies = nil
 		case !isReceived:
 			continue
 		case f.SHA256 == old.SHA256: // the rows keep their links

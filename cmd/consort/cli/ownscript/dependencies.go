@@ -26,10 +26,11 @@ type dependencies struct {
 	project  lists.Project
 	plans    []plan // that have not failed, the best one first
 	fallback plan
-	used     plan     // by the latest definition
-	failed   []string // the files of the other plans
-	hasList  bool     // the search has found one
-	needless []plan   // that the search has found for another language; a stored sweep can have them
+	used     plan           // by the latest definition
+	failed   []string       // the files of the other plans
+	lock     *packages.Lock // of the latest definition; may be nil
+	hasList  bool           // the search has found one
+	needless []plan         // that the search has found for another language; a stored sweep can have them
 }
 
 // plan is one way to give a job its dependencies. Without a File, the job uses what the site has installed.

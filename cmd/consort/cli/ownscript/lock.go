@@ -178,6 +178,8 @@ func (s *Script) lock(ctx context.Context, p plan, own *solve.Project, update *s
 
 	var err error
 	s.editablePaths = own.ImportPaths
-	own.Bundle, err = s.bundle(s.packagesTable(p), own.Bundle.Contents()[packages.LockFile])
+	lock := own.Bundle.Contents()[packages.LockFile]
+	s.dependencies.lock, _ = packages.ParseLock(lock) // without one, every edit of the list counts
+	own.Bundle, err = s.bundle(s.packagesTable(p), lock)
 	return err
 }

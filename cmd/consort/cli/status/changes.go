@@ -76,30 +76,6 @@ func (t *task) byProducts() (paths []string) {
 	return paths
 }
 
-// deletedOutputs returns the outputs whose absence asks for a run.
-func (p *Project) deletedOutputs(t *task) []string {
-	if t.done == nil || t.done.Kind != history.Run {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(t.files), func(path string) bool { return p.isIntermediate[path] || exists(path) })
-}
-
-// deletionHints says how to do without the deleted outputs.
-func (p *Project) deletionHints(shell Shell) []string {
-	for _, t := range p.tasks {
-		deleted := p.deletedOutputs(t)
-		if len(deleted) > 1 && len(deleted) == len(t.files) && t.state != Failed {
-			return []string{"All outputs of " + title(t.done) + " are deleted. If you no longer need that command, run: " +
-				"consort status --forget " + shell.quote(p.shown(deleted[0]))}
-		}
-		if t.isIntact && len(deleted) > 0 {
-			return []string{"If you no longer need a missing output, dismiss that file or its directory, as in: " +
-				"consort status --ignore " + shell.quote(p.shown(deleted[0]))}
-		}
-	}
-	return nil
-}
-
 // addSnapshots treats a long series of numbered outputs as one: if any of its files is intermediate, all are.
 func (p *Project) addSnapshots(t *task) {
 	const mostSingleResults = 5
@@ -155,7 +131,8 @@ func (t *task) buildFiles() (paths []string) {
 
 // shownFiles returns the outputs of a task, without the deleted intermediate files that nobody needs.
 func (p *Project) shownFiles(t *task) []string {
-	if !t.state.IsSettled() {
+	hasOthers := p.isOverlooking && slices.ContainsFunc(t.files, exists)
+	if !t.state.IsSettled() && !hasOthers {
 		return t.files
 	}
 	return slices.DeleteFunc(slices.Clone(t.files), func(path string) bool { return p.isIntermediate[path] && !exists(path) })

@@ -71,6 +71,7 @@ func (p *Project) FailedBuilds(results []Result, shell Shell) (files, command st
 		for _, path := range t.files {
 			switch s := p.makerOf(path); {
 			case s == nil || !s.HasFailed:
+			case filepath.Ext(path) == ".mod" && !p.isReadByAny(path): // later runs have compiled its source again
 			case s.IsMake():
 				kept = append(kept, path)
 				t.buildsAll = true
@@ -85,6 +86,17 @@ func (p *Project) FailedBuilds(results []Result, shell Shell) (files, command st
 		return "", "", false
 	}
 	return p.some(kept), shell.chain(p.commands(shell)), isAll
+}
+
+// isReadByAny reports whether any run has read an output.
+func (p *Project) isReadByAny(path string) bool {
+	made, _ := p.record.At(path)
+	for s := range p.byStep {
+		if p.record.LoadInputs(s).Files[path].Job == made.Job {
+			return true
+		}
+	}
+	return false
 }
 
 // taskOf returns the task that has made a result, or nil.

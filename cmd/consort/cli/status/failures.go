@@ -45,7 +45,10 @@ func failuresLast(ordered []*task) []*task {
 func (p *Project) failureHints() (hints []string) {
 	for _, t := range p.tasks {
 		since := t.firstFailure()
-		if since == nil || !t.mustRun {
+		needsIt := func(other *task) bool {
+			return slices.ContainsFunc(other.needs, func(n need) bool { return n.task == t && !n.isDoubt && !n.isOrder })
+		}
+		if since == nil || !t.mustRun || t.last().IsMake() && slices.ContainsFunc(p.tasks, needsIt) {
 			continue
 		}
 		isLater := func(other *task) bool { return other != t && other.last().Started.After(since.Started) }

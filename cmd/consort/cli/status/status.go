@@ -4,7 +4,7 @@
 //   - server.go: what only the server knows; judge.go: the states
 //   - changes.go: accepted edits and deleted intermediate files; make.go: the files that make has left alone
 //   - unbuilt.go: edits that these files lack; rebuilt.go: programs that differ although their sources do not
-//   - edits.go: outputs that the user has edited
+//   - edits.go: outputs that the user has edited; deleted.go: outputs that the user has deleted
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
 //   - appended.go: files to which runs only append; spared.go: the files of a make that an edit does not concern
@@ -26,6 +26,7 @@ import (
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
+	"consort/shared/fortran"
 )
 
 // State is the state of an Entry. The texts are also in the JSON output.
@@ -87,7 +88,7 @@ type Project struct {
 	listed    map[string]map[string][]string             // history.Families by directory
 	appeared  map[string][]string                        // see newOwnFiles
 	includes  map[string][]string                        // see includesIn
-	modules   map[string]modules                         // see modulesIn
+	modules   map[string]fortran.Modules                 // see modulesIn
 	restarted map[*history.Step]map[string]*history.Step // see restarterOf
 	continued map[*history.Step]map[string]*history.Step // see continuedRun
 	oldPrints map[string]*oldPrint                       // see oldPrintIn
@@ -100,6 +101,9 @@ type Project struct {
 	isEdited       map[string]bool   // outputs
 	isExplained    map[string]bool   // the obstacles that a row or a warning names
 	warnings       []string
+
+	isOverlooking bool // see OverlookDeleted
+	overlooked    []string
 }
 
 // New finds the commands of the project at top. here is the working directory.
@@ -113,7 +117,7 @@ func New(record *history.Record, top, here string) *Project {
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
-		modules: map[string]modules{}, printers: record.Printers(), oldPrints: map[string]*oldPrint{},
+		modules: map[string]fortran.Modules{}, printers: record.Printers(), oldPrints: map[string]*oldPrint{},
 		restarted: map[*history.Step]map[string]*history.Step{},
 		continued: map[*history.Step]map[string]*history.Step{},
 	}
@@ -140,6 +144,7 @@ func New(record *history.Record, top, here string) *Project {
 func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, shell Shell) *Report {
 	p.disk = disk
 	p.facts = facts
+	p.dropAbandoned()
 	for _, t := range p.tasks {
 		p.judge(ctx, t)
 	}

@@ -123,7 +123,7 @@ func (p *Project) includersAmong(inputs map[string]history.Input, header string,
 				}
 				return strings.HasSuffix(filepath.ToSlash(found[i]), "/"+name)
 			}
-			isUser := slices.ContainsFunc(p.includesIn(path), isMeant) || slices.ContainsFunc(p.modulesIn(path).used, isChanged)
+			isUser := slices.ContainsFunc(p.includesIn(path), isMeant) || slices.ContainsFunc(p.modulesIn(path).Used, isChanged)
 			if isUser && !slices.Contains(found, path) {
 				found = append(found, path)
 			}

@@ -1,0 +1,74 @@
+package status
+
+import (
+	"slices"
+
+	"consort/cmd/consort/cli/history"
+)
+
+// People delete outputs on purpose. So a report for them is about the files that exist, and only a check asks for the
+// deleted ones.
+
+// OverlookDeleted lets all deleted outputs count as intermediate files. Call it before Report.
+func (p *Project) OverlookDeleted() {
+	p.isOverlooking = true
+	for _, t := range p.tasks {
+		p.overlooked = append(p.overlooked, p.deletedOutputs(t)...)
+	}
+	for _, path := range p.overlooked {
+		p.isIntermediate[path] = true
+	}
+}
+
+// dropAbandoned removes the tasks of which nothing is left, and which no remaining task needs.
+func (p *Project) dropAbandoned() {
+	isNeeded := map[*task]bool{}
+	for _, t := range slices.Backward(p.tasks) {
+		if !isNeeded[t] && p.isCleared(t) {
+			continue
+		}
+		isNeeded[t] = true
+		for _, n := range t.needs {
+			isNeeded[n.task] = true
+		}
+	}
+	p.tasks = slices.DeleteFunc(p.tasks, func(t *task) bool { return !isNeeded[t] })
+}
+
+// isCleared reports whether all outputs of a task are deleted, and the report need not ask for them.
+func (p *Project) isCleared(t *task) bool {
+	isLatest := t.done != nil && t.done == t.last() && t.done.Kind == history.Run && t.done.AtSite == ""
+	if !isLatest || len(t.files) == 0 || slices.ContainsFunc(slices.Concat(t.files, t.leftover), exists) {
+		return false
+	}
+	isWanted := func(path string) bool { return !slices.Contains(t.done.Inputs.Ignored, path) }
+	return p.isOverlooking || !slices.ContainsFunc(t.files, isWanted)
+}
+
+// deletedOutputs returns the outputs whose absence asks for a run.
+func (p *Project) deletedOutputs(t *task) []string {
+	if t.done == nil || t.done.Kind != history.Run {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(t.files), func(path string) bool { return p.isIntermediate[path] || exists(path) })
+}
+
+// deletionHints says how to do without the deleted outputs.
+func (p *Project) deletionHints(shell Shell) []string {
+	if p.overlooked != nil {
+		return []string{"Deleted outputs are not listed: " + p.some(p.overlooked) + `. To make them again, use the ` +
+			`commands of "consort status --check". To dismiss a file or a directory, add --ignore PATH.`}
+	}
+	for _, t := range p.tasks {
+		deleted := p.deletedOutputs(t)
+		if len(deleted) > 1 && len(deleted) == len(t.files) && t.state != Failed {
+			return []string{"All outputs of " + title(t.done) + " are deleted. If you no longer need that command, run: " +
+				"consort status --forget " + shell.quote(p.shown(deleted[0]))}
+		}
+		if t.isIntact && len(deleted) > 0 {
+			return []string{"If you no longer need a missing output, dismiss that file or its directory, as in: " +
+				"consort status --ignore " + shell.quote(p.shown(deleted[0]))}
+		}
+	}
+	return nil
+}
