@@ -184,7 +184,7 @@ func (c *Combined) mergeStore(unit Unit, versions []version, submitted map[strin
 // baseOf returns the store without the tasks' changes. Tasks can also get a store from another job.
 func baseOf(unit Unit, versions []version, submitted map[string]string) map[string]string {
 	if submitted != nil {
-		return submitted
+		return withMarks(unit, submitted, versions)
 	}
 	base := map[string]string{}
 	for _, v := range versions {
@@ -196,6 +196,22 @@ func baseOf(unit Unit, versions []version, submitted map[string]string) map[stri
 		}
 	}
 	return base
+}
+
+// withMarks adds the metadata of the last task that has any, if the user has submitted only chunks.
+func withMarks(unit Unit, submitted map[string]string, versions []version) map[string]string {
+	store := maps.Clone(submitted)
+	for _, v := range slices.Backward(versions) {
+		if IsDataset(func(name string) bool { return store[unit.Path+"/"+name] != "" }) {
+			break
+		}
+		for _, name := range storeMarks {
+			if f := v.files[unit.Path+"/"+name]; f != nil {
+				store[f.Path] = f.SHA256
+			}
+		}
+	}
+	return store
 }
 
 // checkFile compares a file that a task has returned with the merged store.

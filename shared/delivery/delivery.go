@@ -38,6 +38,8 @@ type Delivery struct {
 	Removed []string // files and directories that the job has received and removed
 	// Others stay as they are, and do not count as files of an earlier run. Withheld outputs are among them.
 	Others []string
+	// Marks are those of the Others that make a directory a Store, of which Files has all the rest.
+	Marks []string
 	// LeftOut are the parts of received datasets that the job did not get. They stay, because it cannot have removed them.
 	LeftOut []string
 
@@ -160,6 +162,9 @@ func (r *run) listResult() {
 	}
 	for _, p := range slices.Concat(r.Others, r.LeftOut) {
 		r.result[p] = &File{Role: Stays}
+	}
+	for _, p := range r.Marks {
+		r.result[p] = &File{Role: IsMark}
 	}
 	for _, dir := range r.Folders {
 		addDirs(dir)

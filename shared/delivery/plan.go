@@ -28,6 +28,7 @@ const (
 	IsFile Role = iota + 1
 	IsDir
 	IsFolder // a directory that is a unit
+	IsMark   // like Stays, but its directory is a Store, as if the result had this metadata
 	Stays    // the delivery leaves the path and all below it as it is, even in a unit that it replaces
 )
 
@@ -45,13 +46,16 @@ func (r Result) isFile(p string) bool { return r.role(p) == IsFile }
 
 func (r Result) isDir(p string) bool { return r.role(p) == IsDir || r.role(p) == IsFolder }
 
+// describes reports whether a path can decide the kind of its directory.
+func (r Result) describes(p string) bool { return r.isFile(p) || r.role(p) == IsMark }
+
 func (r Result) isOutput(p string) bool { return r.isFile(p) || r.isDir(p) }
 
 func (r Result) stays(p string) bool {
 	for r[p] == nil && p != "." {
 		p = path.Dir(p)
 	}
-	return r.role(p) == Stays
+	return r.role(p) == Stays || r.role(p) == IsMark
 }
 
 // units groups the outputs and some other files. A directory that gets files is a dataset only if the result has its
@@ -59,7 +63,7 @@ func (r Result) stays(p string) bool {
 func (r Result) units(others []string) Units {
 	files := slices.Clone(others)
 	for p := range r {
-		if r.isFile(p) {
+		if r.describes(p) {
 			files = append(files, p)
 		}
 	}
@@ -68,7 +72,7 @@ func (r Result) units(others []string) Units {
 	for p := range r {
 		if r.role(p) == IsFolder {
 			units[p] = Folder
-		} else if r.isDir(p) && units[p] != Single && !IsDataset(func(name string) bool { return r.isFile(p + "/" + name) }) {
+		} else if r.isDir(p) && units[p] != Single && !IsDataset(func(name string) bool { return r.describes(p + "/" + name) }) {
 			delete(units, p)
 		}
 	}

@@ -49,19 +49,9 @@ func (o *Origin) DeliverArray(ctx context.Context, d *delivery.Delivery, tasks [
 	expired := slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return !t.IsExpired })
 	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t Task) bool { return t.IsExpired })
 	slices.SortStableFunc(tasks, func(a, b Task) int { return a.Job.Created.Compare(b.Job.Created) })
-	stores := map[string]delivery.Stores{} // by version
-	for _, task := range tasks {
-		hasStore := slices.ContainsFunc(task.Files, func(f *delivery.File) bool { return delivery.IsStoreMark(path.Base(f.Path)) })
-		for _, version := range []string{task.Job.DefinitionVersion, ""} {
-			if !hasStore || stores[version] != nil {
-				continue
-			}
-			folder, err := folderOf(version)
-			if err != nil {
-				return Report{}, err
-			}
-			stores[version] = o.storesIn(d.Dir, folder)
-		}
+	stores, err := o.receivedStores(d.Dir, tasks, folderOf)
+	if err != nil {
+		return Report{}, err
 	}
 
 	var held []Withheld
@@ -105,9 +95,35 @@ func receivedByAll(tasks []Task, folderOf FolderOf) map[string]string {
 	return sums
 }
 
-// storesIn returns the stores of a folder, with the paths that they get below dir.
-func (o *Origin) storesIn(dir string, folder script.Folder) delivery.Stores {
-	var paths []string
+// receivedStores returns the stores that the tasks have received, by the version of the script.
+func (o *Origin) receivedStores(dir string, tasks []Task, folderOf FolderOf) (map[string]delivery.Stores, error) {
+	var marks []string
+	isWanted := map[string]bool{}
+	for _, task := range tasks {
+		for _, f := range task.Files {
+			if delivery.IsStoreMark(path.Base(f.Path)) {
+				marks = append(marks, f.Path)
+				isWanted[task.Job.DefinitionVersion] = true
+				isWanted[""] = true
+			}
+		}
+	}
+
+	stores := map[string]delivery.Stores{}
+	for version := range isWanted {
+		folder, err := folderOf(version)
+		if err != nil {
+			return nil, err
+		}
+		stores[version] = o.storesIn(dir, folder, marks)
+	}
+	return stores, nil
+}
+
+// storesIn returns the stores of a folder, with the paths that they get below dir. A directory is also a store if it has
+// only chunks, and a task has added one of the marks.
+func (o *Origin) storesIn(dir string, folder script.Folder, marks []string) delivery.Stores {
+	paths := slices.Clone(marks)
 	for _, f := range folder {
 		paths = append(paths, f.Path)
 	}
@@ -178,6 +194,9 @@ func (o *Origin) takeCombined(ctx context.Context, d *delivery.Delivery, files [
 			d.Files = append(d.Files, f)
 		default:
 			d.Others = append(d.Others, f.Path)
+			if delivery.IsStoreMark(path.Base(f.Path)) {
+				d.Marks = append(d.Marks, f.Path)
+			}
 			if o.hashOf(ctx, local) != f.SHA256 {
 				lacking = append(lacking, f.Path)
 			}

@@ -200,7 +200,7 @@ func (c *comparison) expect(said told) {
 			c.expectDatabase(jobs[0])
 		case !jobs[0].results.isDataset(unit):
 			c.expectFile(unit, jobs)
-		case len(c.old.below(unit)) > 0 && !c.old.isDataset(unit), c.run.isArray && c.lacksMetadata():
+		case len(c.old.below(unit)) > 0 && !c.old.isDataset(unit):
 			c.isFree[unit] = true
 			for _, p := range pathsOf(c.old.below(unit), c.now.below(unit), jobs[0].version.received.below(unit)) {
 				c.run.disturbed[path.Join(c.into, unit, p)] = true
@@ -320,17 +320,6 @@ func (c *comparison) expectDataset(dir string, j *playedJob) {
 		}
 	}
 	c.expectWhole(paths, version, c.isChangedInRow(paths, j))
-}
-
-// lacksMetadata reports whether an array was submitted with chunks that are no store, or with metadata that no task has
-// returned. The chunks are then delivered as single files, and only checkContents applies.
-func (c *comparison) lacksMetadata() bool {
-	hasStrayChunks := func(j *playedJob) bool {
-		return len(j.version.received.below(zarrStore)) > 0 && !j.version.received.isDataset(zarrStore)
-	}
-	metadata := c.run.newest.received[storePaths[0]]
-	hasMetadata := func(j *playedJob) bool { return j.results[storePaths[0]] == metadata || j.isWritten[storePaths[0]] }
-	return slices.ContainsFunc(c.run.jobs, hasStrayChunks) || metadata != "" && !slices.ContainsFunc(c.run.jobs, hasMetadata)
 }
 
 // keepsChangedStore reports whether a repetition has said that it leaves a store alone, which has changed since.
