@@ -166,6 +166,9 @@ func (r *chainRun) addEvents(events []state.Event) {
 		if makesRoom(e) || e.Kind == state.SweepEvent {
 			sources[e.Job] = true
 		}
+		if makesRoom(e) && e.Replaces != "" {
+			r.addReplaced(sources, e.Replaces)
+		}
 		if e.Kind == state.AccountEvent { // a limit may have risen
 			for owner := range r.full {
 				r.release(owner)
@@ -174,6 +177,25 @@ func (r *chainRun) addEvents(events []state.Event) {
 	}
 	if len(sources) > 0 {
 		r.addFollowers(slices.Sorted(maps.Keys(sources)))
+	}
+}
+
+// addReplaced adds a job and those that it has replaced. A follower can still name any of them, because it gets no new
+// job for a replacement that has already failed.
+func (r *chainRun) addReplaced(sources map[string]bool, id string) {
+	err := r.s.cfg.State.View(func(v *state.View) error {
+		for id != "" {
+			sources[id] = true
+			j, err := v.JobOrDeleted(id)
+			if err != nil {
+				return ignoreNotFound(err)
+			}
+			id = j.Replaces
+		}
+		return nil
+	})
+	if err != nil {
+		r.later[allFollowers] = time.Now().Add(lookLater)
 	}
 }
 

@@ -239,7 +239,7 @@ func keysWithout(keys, others []key) []key {
 
 func jobEvent(j *Job) Event {
 	return Event{Kind: JobEvent, Job: j.Id, Owner: j.Owner, Definition: j.Definition, Site: j.Site, Phase: j.Phase,
-		Version: j.Version, Chained: j.Waiting || len(j.Awaits) > 0}
+		Version: j.Version, Chained: j.Waiting || len(j.Awaits) > 0, Replaces: j.Replaces}
 }
 
 func phase(j *Job) uws.Phase { return uws.Phase(j.Phase) }
