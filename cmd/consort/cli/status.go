@@ -51,8 +51,8 @@ are up to date but the server could not be asked whether a result was retracted 
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
 	cmd.Flags().StringArrayVar(&edits.forget, "forget", nil, "stop tracking this `output`, job or sweep, and stop "+
 		"suggesting its command; repeatable")
-	cmd.Flags().StringArrayVar(&edits.ignore, "ignore", nil, "do not report this `path` any more as a new data file, or "+
-		"as a missing file; repeatable")
+	cmd.Flags().StringArrayVar(&edits.ignore, "ignore", nil, "do not report this `path` any more as a new data file, as "+
+		"a missing file, or as an outdated cache; repeatable")
 	cmd.Flags().StringArrayVar(&edits.accept, "accept", nil, "accept the present content of this `input` after a "+
 		"harmless edit, so that its results stay up to date; repeatable")
 	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "take over the records of this `directory`, after you have moved "+
@@ -177,8 +177,8 @@ func ignoreFiles(record *history.Record, top string, names []string) error {
 	for _, name := range names {
 		steps := status.New(record, top, top).Ignore(realPath(name))
 		if name == "" || steps == nil {
-			return fmt.Errorf("--ignore %s: consort status does not report this path as new data or as a "+
-				"missing file", name)
+			return fmt.Errorf("--ignore %s: consort status does not report this path as new data, as a "+
+				"missing file or as a cache", name)
 		}
 		for _, s := range steps {
 			if err := record.Save(s); err != nil {

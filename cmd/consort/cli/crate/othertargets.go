@@ -35,8 +35,9 @@ func (e *Export) reportOtherTargets(ctx context.Context) error {
 			results[en.step] = append(results[en.step], en)
 		}
 	}
-	for _, step := range slices.Sorted(maps.Keys(results)) {
-		if err := e.reportTargetsOf(ctx, results[step], isWanted); err != nil {
+	isReported := set{}
+	for _, step := range slices.Backward(slices.Sorted(maps.Keys(results))) {
+		if err := e.reportTargetsOf(ctx, results[step], isWanted, isReported); err != nil {
 			return err
 		}
 	}
@@ -44,7 +45,7 @@ func (e *Export) reportOtherTargets(ctx context.Context) error {
 }
 
 // reportTargetsOf gets the results of one job.
-func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted set) error {
+func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted, isReported set) error {
 	p := e.projects[results[0].code]
 	command := history.Step{Kind: history.Run, Words: strings.Fields(p.script.Line)}
 	if !command.IsMake() {
@@ -75,8 +76,9 @@ func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted
 	names := set{}
 	for name, en := range others {
 		isAvoidable := !needed[name] && (canBeNamed || rules.MayBeTarget(name))
-		if isAvoidable && !e.isCompiled(en) && !project.IsCode(name, false) { // generated code is no target of its own
+		if isAvoidable && !isReported[en.Name] && !e.isCompiled(en) && !project.IsCode(name, false) { // generated code is no target
 			names[en.shown()] = true
+			isReported[en.Name] = true
 		}
 	}
 	if len(names) == 0 {

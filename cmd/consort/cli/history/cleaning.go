@@ -1,7 +1,13 @@
 package history
 
-// WithoutCleaning returns the record without the removals of commands that have never written a file, such as "make
-// clean". So these files look as if the user had deleted them. removed has their paths. The stored record stays as it is.
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// WithoutCleaning returns the record without the removals of "make clean", and of commands that have never written a file.
+// So these files look as if the user had deleted them. removed has their paths. The stored record stays as it is.
 func (r *Record) WithoutCleaning() (kept *Record, removed map[string]bool) {
 	hasWritten := map[string]bool{}
 	for _, s := range r.steps {
@@ -15,13 +21,25 @@ func (r *Record) WithoutCleaning() (kept *Record, removed map[string]bool) {
 	kept.stateDir = r.stateDir
 	removed = map[string]bool{}
 	for _, s := range r.Steps() {
-		if len(s.Outputs) == 0 || hasWritten[s.Key()] {
+		if len(s.Outputs) == 0 || hasWritten[s.Key()] && !s.isMakeClean() {
 			kept.Add(s)
 			continue
 		}
-		for path := range s.Outputs {
-			removed[path] = removed[path] || r.last(path).Step == s
+
+		written := maps.Clone(s.Outputs) // some makefiles also reset a file
+		for path, out := range s.Outputs {
+			if out.SHA256 == "" {
+				removed[path] = removed[path] || r.last(path).Step == s
+				delete(written, path)
+			}
+		}
+		if len(written) > 0 {
+			kept.add(s, written)
 		}
 	}
 	return kept, removed
+}
+
+func (s *Step) isMakeClean() bool {
+	return s.IsMake() && slices.ContainsFunc(s.Words[1:], func(word string) bool { return strings.HasSuffix(word, "clean") })
 }

@@ -60,6 +60,34 @@ func (s *Step) noteUpdates() {
 	}
 }
 
+// DisownRestored takes those files out of a finished step's outputs that are the user's own inputs, and that the job has
+// only written back. A scan does that if it edits a parameter file and then restores it.
+func (r *Record) DisownRestored(s *Step) {
+	for path, f := range s.Inputs.Files {
+		if f.Job != "" || f.Size == 0 || s.Outputs[path].SHA256 != f.SHA256 {
+			continue
+		}
+		if f.Access == script.Read || !s.Inputs.IsBlind() && r.wasReadAsOwn(path) {
+			delete(s.Outputs, path)
+			f.Access = script.Read
+			s.Inputs.Files[path] = f
+		}
+	}
+}
+
+// wasReadAsOwn reports whether a run has certainly read a file that no job had produced, and has left it alone.
+func (r *Record) wasReadAsOwn(path string) bool {
+	for _, s := range r.steps {
+		if _, isWritten := s.Outputs[path]; isWritten || !s.IsDelivered {
+			continue
+		}
+		if f := r.LoadInputs(s).Files[path]; f.Access == script.Read && f.Job == "" {
+			return true
+		}
+	}
+	return false
+}
+
 func beginsWith(path string, start Content) bool {
 	f, err := os.Open(path)
 	if err != nil {

@@ -42,13 +42,16 @@ func New() *Record {
 }
 
 // Add adds a step, or its further outputs, without saving it.
-func (r *Record) Add(s *Step) {
+func (r *Record) Add(s *Step) { r.add(s, s.Outputs) }
+
+// add can leave out some of the step's outputs.
+func (r *Record) add(s *Step, outputs map[string]Output) {
 	if s.Kind == InPlace || s.Kind == olderProducts {
 		return
 	}
 	r.steps[s.Name] = s
 	key := s.Key()
-	for path, out := range s.Outputs {
+	for path, out := range outputs {
 		made := &Product{out, path, s, key}
 		r.byContent[out.SHA256] = append(r.byContent[out.SHA256], made)
 		r.writes[path] = append(r.writes[path], made)

@@ -26,6 +26,8 @@ func (p *Project) compare(ctx context.Context, path string, in history.Input) hi
 	switch {
 	case made.SHA256 == "" || made.Step.Kind != history.Run || p.byStep[made.Step] == nil:
 		return history.Missing
+	case p.isGivenUp(p.byStep[made.Step]):
+		return history.Missing
 	case in.Allows(history.Input{Content: made.Content}):
 		return history.Same
 	case made.Accepted.SHA256 != "" && made.Accepted.SHA256 == in.SHA256:

@@ -13,11 +13,30 @@ import (
 func (p *Project) OverlookDeleted() {
 	p.isOverlooking = true
 	for _, t := range p.tasks {
-		p.overlooked = append(p.overlooked, p.deletedOutputs(t)...)
+		deleted := p.deletedOutputs(t)
+		for _, path := range deleted {
+			p.isIntermediate[path] = true
+		}
+		if deleted != nil && !p.isGivenUp(t) {
+			p.overlooked = append(p.overlooked, deleted...)
+		}
 	}
-	for _, path := range p.overlooked {
-		p.isIntermediate[path] = true
+}
+
+// isGivenUp reports whether the user has deleted a file that a task's command names, such as a model's parameters. Its
+// deleted outputs are no intermediate files then.
+func (p *Project) isGivenUp(t *task) bool {
+	if t.done == nil || t.done.Kind != history.Run || t.done.Sweep != "" {
+		return false
 	}
+	files := p.record.LoadInputs(t.done).Files
+	for path := range t.done.Named() {
+		_, isRewritten := t.done.Outputs[path]
+		if in, isInput := files[path]; isInput && in.Job == "" && !isRewritten && !exists(path) {
+			return true
+		}
+	}
+	return false
 }
 
 // dropAbandoned removes the tasks of which nothing is left, and which no remaining task needs.
@@ -55,7 +74,10 @@ func (p *Project) deletedOutputs(t *task) []string {
 
 // deletionHints says how to do without the deleted outputs.
 func (p *Project) deletionHints(shell Shell) []string {
-	if p.overlooked != nil {
+	if p.isOverlooking && p.overlooked == nil {
+		return nil
+	}
+	if p.isOverlooking {
 		return []string{"Deleted outputs are not listed: " + p.some(p.overlooked) + `. To make them again, use the ` +
 			`commands of "consort status --check". To dismiss a file or a directory, add --ignore PATH.`}
 	}

@@ -17,6 +17,15 @@ import (
 func (p *Project) judgeEdit(ctx context.Context, t *task, made history.Product) (isOwn bool) {
 	p.isEdited[made.Path] = true
 	isAccepted := made.Accepted.SHA256 != "" && p.disk.Compare(ctx, made.Path, made.Accepted) == history.Same
+	if in, isInput := p.asInput(t, made); isInput && !isAccepted {
+		state := MaybeOutdated
+		if in.Access == script.Read {
+			state = Outdated
+		}
+		t.outdate(state, p.shown(made.Path)+" has changed")
+		t.continues = append(t.continues, made.Path)
+		return true
+	}
 	if isAccepted || p.hasReadEdit(t, made) {
 		return true
 	}
@@ -25,6 +34,17 @@ func (p *Project) judgeEdit(ctx context.Context, t *task, made history.Product) 
 	t.edited = append(t.edited, made.Path)
 	t.mustForce = true
 	return false
+}
+
+// asInput returns an output as the task has received it, if the other outputs depend on that content. A scan that edits
+// its parameter file is an example.
+func (p *Project) asInput(t *task, made history.Product) (history.Input, bool) {
+	in, isReceived := p.inputsOf(t.done)[made.Path]
+	if !isReceived || in.Access == script.Read {
+		return in, isReceived
+	}
+	isRestored := in.SHA256 == made.SHA256
+	return in, isRestored && !t.isBlind() && !t.done.Inputs.OnlyNode
 }
 
 // hasReadEdit reports whether another command has certainly read an output with other content than was delivered.
@@ -47,7 +67,9 @@ func (p *Project) warnOfOverwrites(advised []*task) {
 	var certain, possible []string
 	for _, path := range slices.Sorted(maps.Keys(p.isEdited)) {
 		maker := p.makerOf(path)
-		writes := func(t *task) bool { return t.replaces(path) && (p.byStep[maker] == t || t.hasWritten(path)) }
+		writes := func(t *task) bool {
+			return t.replaces(path) && !slices.Contains(t.continues, path) && (p.byStep[maker] == t || t.hasWritten(path))
+		}
 		mayWrite := func(t *task) bool { return t.replaces(path) && t.done == nil && t.last().Words[0] == maker.Words[0] }
 		switch {
 		case isEmpty(path):

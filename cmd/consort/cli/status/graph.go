@@ -201,6 +201,9 @@ func (p *Project) addInput(t *task, in input) {
 	}
 
 	maker := p.byStep[made.Step]
+	if maker != nil && !exists(in.path) && p.isGivenUp(maker) {
+		maker = nil
+	}
 	isWanted := isProduct && maker != t && !exists(in.path) && p.restarterOf(made.Step, resolved) == nil // a deleted leftover is computed again
 	if maker != nil && made.SHA256 != "" && (isWanted || !p.isLeftover(made.Step, resolved)) {
 		in.maker = maker

@@ -25,6 +25,7 @@ type verdict struct {
 	obstacle  string        // why no command helps
 	mentioned []string      // see findMentioned
 	edited    []string      // outputs that are not the user's own inputs, see edits.go
+	continues []string      // edited outputs that a new run reads first
 	awaited   *history.Step // the run whose files will replace those here
 
 	hasSharedChange bool // in a file that all rows of a sweep get

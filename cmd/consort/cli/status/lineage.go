@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
@@ -24,7 +23,7 @@ func (p *Project) changedSource(ctx context.Context, s *history.Step) string {
 
 	files := p.inputsOf(s)
 	for _, path := range slices.Sorted(maps.Keys(files)) {
-		if p.onlyAppends(s, files[path]) {
+		if p.onlyAppends(s, files[path]) || p.isTrusted(s, path, files[path]) {
 			continue
 		}
 		changed := p.changedSourceOf(ctx, p.origin(s, path, files[path]), path)
@@ -82,13 +81,32 @@ func (p *Project) judgeLineage(ctx context.Context, t *task) {
 	}
 }
 
+// isTrusted reports whether the user has said that a command's own earlier output stays valid, as a cache can.
+func (p *Project) isTrusted(s *history.Step, path string, in history.Input) bool {
+	return slices.Contains(in.Writers, s.Key()) && p.byStep[s].isIgnored(path)
+}
+
+func (t *task) isIgnored(path string) bool {
+	return t.done != nil && t.done.Inputs != nil && slices.Contains(t.done.Inputs.Ignored, path)
+}
+
+// ownEarlierOutputs returns the inputs that earlier runs of a task's command, or of a later one, have written.
+func (t *task) ownEarlierOutputs() (paths []string) {
+	for _, in := range slices.Concat(t.inputs, t.usedUp) {
+		if slices.Contains(in.Writers, t.done.Key()) {
+			paths = append(paths, in.path)
+		}
+	}
+	return paths
+}
+
 func (t *task) hasWritten(path string) bool {
 	return t.done != nil && t.done.Outputs[path].SHA256 != ""
 }
 
 // judgeKept looks at a file that a task has taken from an earlier run, and reports whether the user must delete it.
 func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *history.Step) bool {
-	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
+	if isEmpty(path) || t.isIgnored(path) {
 		return false
 	}
 	source := p.changedSourceOf(ctx, origin, path)
@@ -121,8 +139,8 @@ func (p *Project) oldDataReason(path, source string) string {
 func (p *Project) warnOfStaleFiles() {
 	if len(p.stale) > 0 {
 		p.notef("These files have data from before an edit of %s, and a new run may use them again: %s. If the edit "+
-			`does not affect them, run "consort status --accept FILE" for the edited file. Otherwise move them away, `+
-			"and check the status again.",
+			`does not affect them, run "consort status --accept FILE" for the edited file. If no edit ever does, use `+
+			"--ignore for these files. Otherwise move them away, and check the status again.",
 			p.some(slices.Sorted(maps.Keys(p.staleSources))), p.some(slices.Sorted(maps.Keys(p.stale))))
 	}
 }

@@ -61,8 +61,11 @@ func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
 func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 	own := p.record.LoadInputs(s)
 	t := p.byStep[s]
-	if !s.IsMake() || t.done != s {
+	if !s.IsMake() {
 		return own.Files
+	}
+	if t.done != s {
+		return p.sourcesOf(s)
 	}
 
 	files := map[string]history.Input{}
@@ -73,7 +76,7 @@ func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 			continue
 		}
 		lost := p.lostFiles(earlier)
-		for path, old := range p.record.LoadInputs(earlier).Files {
+		for path, old := range p.sourcesOf(earlier) {
 			f, isReceived := own.Checked[path]
 			if p.lacksEdit(earlier, lost, path) {
 				unvouched[path] = old
@@ -87,12 +90,58 @@ func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 			}
 		}
 	}
-	maps.Copy(files, own.Files)
+	for path, f := range p.sourcesOf(s) {
+		_, isOwn := own.Files[path]
+		if _, isVouched := files[path]; isOwn || !isVouched {
+			files[path] = f
+		}
+	}
 	maps.Copy(files, unvouched)
 
 	key := []string{s.Key()}
 	maps.DeleteFunc(files, func(_ string, f history.Input) bool { return slices.Equal(f.Writers, key) })
 	return files
+}
+
+// sourcesOf returns the inputs of a run of make, without the files of other runs of make that it has written again.
+// The targets of one makefile often share a file of flags, or a library. If the run has only updated such a file, it
+// takes over the sources of the earlier run that it has not read itself. The caller must not change the map.
+func (p *Project) sourcesOf(s *history.Step) map[string]history.Input {
+	if known := p.sources[s]; known != nil {
+		return known
+	}
+	files := map[string]history.Input{}
+	p.sources[s] = files
+
+	var updated []*history.Step
+	for path, in := range p.record.LoadInputs(s).Files {
+		out, isRewritten := s.Outputs[p.withoutLinks(path)]
+		if !isRewritten || !p.isOnlyOfMake(in) {
+			files[path] = in
+			continue
+		}
+		earlier := p.record.Origin(s, path, in)
+		if out.SHA256 != "" && earlier != nil && p.byStep[earlier] != nil {
+			updated = append(updated, earlier)
+		}
+	}
+
+	slices.SortFunc(updated, func(a, b *history.Step) int { return b.Started.Compare(a.Started) })
+	for _, earlier := range slices.Compact(updated) {
+		for path, old := range p.sourcesOf(earlier) {
+			_, isRewritten := s.Outputs[p.withoutLinks(path)]
+			if _, isRead := files[path]; !isRead && !isRewritten && old.Job == "" && exists(path) {
+				files[path] = old
+			}
+		}
+	}
+	return files
+}
+
+// isOnlyOfMake reports whether runs of make, and no other commands, have written an input.
+func (p *Project) isOnlyOfMake(in history.Input) bool {
+	isOther := func(key string) bool { return p.byKey[key] != nil && !p.byKey[key].last().IsMake() }
+	return in.Writers != nil && !slices.ContainsFunc(in.Writers, isOther)
 }
 
 // lostFiles returns the files of a run that make has kept, that are gone, and whose content lives on: another command has

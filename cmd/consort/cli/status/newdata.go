@@ -355,7 +355,7 @@ func (t *task) isDeleted(path string) bool {
 // returns the steps to save.
 func (p *Project) Ignore(path string) (steps []*history.Step) {
 	for _, t := range p.tasks {
-		files := slices.Concat(t.guessed, t.newRows, p.deletedOutputs(t))
+		files := slices.Concat(t.guessed, t.newRows, p.deletedOutputs(t), t.ownEarlierOutputs())
 		for _, in := range t.inputs {
 			if in.isLostRow() {
 				files = append(files, in.path)

@@ -70,7 +70,7 @@ func (p *Project) isUndone(t *task) bool {
 	if t.done == nil {
 		return false
 	}
-	for path, in := range p.record.LoadInputs(t.done).Files {
+	for path, in := range p.inputsOf(t.done) {
 		if in.Writers == nil || t.done.Outputs[p.withoutLinks(path)].SHA256 == "" {
 			continue
 		}
@@ -135,6 +135,10 @@ func (p *Project) warnOfRepeats(t *task) {
 	var appended []string
 	for _, in := range t.usedUp {
 		if p.onlyAppends(t.done, in.Input) && p.stale[p.withoutLinks(in.path)] != "" { // see warnOfStaleFiles
+			continue
+		}
+		isRestored := t.done.Outputs[p.withoutLinks(in.path)].SHA256 == in.SHA256
+		if in.maker == nil && (isRestored || p.isEdited[p.withoutLinks(in.path)]) {
 			continue
 		}
 		isDue := t.mustRun && t.obstacle == "" && exists(in.path)

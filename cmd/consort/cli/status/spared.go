@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,10 +26,14 @@ func (p *Project) notBuiltFrom(t *task, edited string) []string {
 			files.Texts[filepath.ToSlash(in.path)] = in.Makefile
 		}
 	}
-	for _, path := range t.files {
-		files.Known[filepath.ToSlash(path)] = true
-		files.Built = append(files.Built, filepath.ToSlash(path))
+	isBuilt := map[string]bool{} // another target can have built a file again
+	for _, s := range t.steps {
+		for path := range s.Outputs {
+			files.Known[filepath.ToSlash(path)] = true
+			isBuilt[filepath.ToSlash(path)] = true
+		}
 	}
+	files.Built = slices.Collect(maps.Keys(isBuilt))
 	var includers []string
 	for _, path := range p.includersAmong(p.inputsOf(t.done), edited, p.definedModules) {
 		includers = append(includers, filepath.ToSlash(path))

@@ -91,6 +91,7 @@ type Project struct {
 	modules   map[string]fortran.Modules                 // see modulesIn
 	restarted map[*history.Step]map[string]*history.Step // see restarterOf
 	continued map[*history.Step]map[string]*history.Step // see continuedRun
+	sources   map[*history.Step]map[string]history.Input // see sourcesOf
 	oldPrints map[string]*oldPrint                       // see oldPrintIn
 	changed   map[*history.Step]string                   // see changedSource
 
@@ -118,6 +119,7 @@ func New(record *history.Record, top, here string) *Project {
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
 		modules: map[string]fortran.Modules{}, printers: record.Printers(), oldPrints: map[string]*oldPrint{},
+		sources:   map[*history.Step]map[string]history.Input{},
 		restarted: map[*history.Step]map[string]*history.Step{},
 		continued: map[*history.Step]map[string]*history.Step{},
 	}
