@@ -87,6 +87,7 @@ func retriesDownChain(u *user) {
 		consort sbatch --parsable -J first --hold --name first --array=1-2 --wrap '[ -e fixed ]'
 		second=$(consort sbatch --parsable -J second -d afterok:first --wrap 'echo 2 >>order'); echo $second
 		consort sbatch --parsable -J third --name third --array=1-2 -d afterok:$second --wrap 'echo 3 >>order'`))
+	u.until("squeue -h -n third | grep -q .") // the commands wait for Slurm only for some seconds
 	u.ok(in+"squeue -h -n second,third -o %E; wc -l calls", "afterok:", "3 calls", "!null")
 
 	u.ok("scontrol release name=first")
@@ -154,6 +155,7 @@ func followsSameRows(u *user) {
 	in := inDir("rows")
 	u.ok(in + `consort sbatch -J reduce --hold --name reduce --array=1-3 --wrap '[ $SLURM_ARRAY_TASK_ID != 2 -o -e fixed ]'
 		consort sbatch -J stack --name stack --array=1-3 -d aftercorr:reduce --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'`)
+	u.until("squeue -h -n stack | grep -q .")
 	u.ok(in+"squeue -h -n stack -o %E; wc -l calls; scontrol release name=reduce", "aftercorr:", "2 calls")
 	u.want(3, "consort sweep wait stack")
 	u.ok(in+"sort ran | xargs; touch fixed; consort sweep retry reduce", "1 3\n")

@@ -264,7 +264,8 @@ func (c *comparison) isUntouched(p string, j *playedJob) bool {
 	full := path.Join(c.into, p)
 	f, exists := c.before[full]
 	isOfFailed := j.previous != nil && j.previous.results[p] == f.content && !c.run.isFinished && p == "log"+j.Row
-	return !exists || isOfFailed || f == j.version.atStart[full] && !c.run.disturbed[full]
+	isRepeated := j.version != c.run.newest && c.run.last != nil && c.into == c.run.dir // a change since then stays
+	return !exists || isOfFailed || f == j.version.atStart[full] && !c.run.disturbed[full] && !isRepeated
 }
 
 func (c *comparison) expectFile(p string, jobs []*playedJob) {
