@@ -66,3 +66,14 @@ func TestDroppedModel(t *testing.T) {
 		consort run -q r.sh a.par; consort run -q r.sh b.par; consort run -q p.sh; rm b.par b.par.out; consort status`,
 		"b.par.out is missing", "consort run p.sh", "!Warning", "!Hint", "!r.sh b.par")
 }
+
+func TestSecondModelWithAnotherName(t *testing.T) {
+	u := atDev(t)
+	in := enter("models")
+	u.ok(in+`echo 'cat prefix >$(cat prefix).dat; cat prefix >last.txt' >sim.sh; echo a >prefix
+		consort run -q sim.sh; consort run -q cp a.dat a.fig; echo b >prefix; consort run -q sim.sh; consort status --check`,
+		"Hint: cp a.dat a.fig has read a.dat, but the last run", "!Warning")
+	u.ok(in+"consort run -q cat a.dat last.txt >mixed.txt; consort status | "+onlyStates, "mixed.txt may be out of date")
+	u.ok(in+"rm mixed.txt b.dat last.txt; echo c >prefix; consort status", "!out of date")
+	u.ok(in+"echo >>sim.sh; consort status | "+onlyStates, "a.fig may be out of date")
+}

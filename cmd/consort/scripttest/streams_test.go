@@ -70,7 +70,7 @@ func TestOtherRedirectionsOnlyGetTheLog(t *testing.T) {
 		consort run -q echo a >>added.txt; consort run -q echo b >both.txt 2>&1; consort run -q --reuse echo c >reused.txt
 		consort run -q -o json true >job.json; grep -q COMPLETED job.json
 		mkfifo ~/idle; consort run -q true <>~/idle; consort status`,
-		"!Warning", "!all.txt", "added.txt is not recorded as an output", "!both.txt", "!reused.txt", "!job.json")
+		"!Warning", "!all.txt", "!added.txt", "!both.txt", "!reused.txt", "!job.json")
 	u.ok(in+"cat input.dat | consort run -q model.sh", unused, "!pear")
 	u.ok(in+"cp input.dat ~/outside; consort run -q model.sh <~/outside", unused, "!pear")
 	u.ok(in+"consort run -q --detach model.sh <input.dat", unused, "sh -c")

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/makefile"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/cmd/consort/cli/status"
@@ -98,10 +99,7 @@ func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted
 // namesOnly reports whether the arguments of make have targets, and all of these are wanted. Whatever else such a run
 // writes is a by-product, which the author cannot avoid.
 func namesOnly(arguments []string, wanted set) bool {
-	targets := slices.DeleteFunc(slices.Clone(arguments), func(word string) bool {
-		isNumber := strings.Trim(word, "0123456789") == ""
-		return isNumber || strings.HasPrefix(word, "-") || strings.Contains(word, "=")
-	})
+	targets := makefile.Targets(arguments)
 	return len(targets) > 0 && !slices.ContainsFunc(targets, func(name string) bool { return !wanted[path.Clean(name)] })
 }
 

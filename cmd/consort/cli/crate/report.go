@@ -159,7 +159,7 @@ func (e *Export) reportUnread() {
 
 	sayNames(e.Warnf, "Warning: readers cannot run make without these left-out files, which its other targets need; "+
 		"add them with --with, or repeat the step with only the targets that you want to publish",
-		e.namesWhere(func(f *entry) bool { return f.isOfOtherGoal && f.whyNot == unread }))
+		e.namesWhere(func(f *entry) bool { return f.isOfOtherGoal && f.whyNot == unread && !e.isFailureExplained }))
 
 	isLeftOut := e.onlyFor(privateReasons...)
 	e.Report.Named = e.namesWhere(func(f *entry) bool { return isLeftOut(f) && f.project.script.Seal == nil })

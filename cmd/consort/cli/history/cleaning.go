@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"consort/cmd/consort/cli/makefile"
 )
 
 // WithoutCleaning returns the record without the removals of "make clean", and of commands that have never written a file.
@@ -41,5 +43,10 @@ func (r *Record) WithoutCleaning() (kept *Record, removed map[string]bool) {
 }
 
 func (s *Step) isMakeClean() bool {
-	return s.IsMake() && slices.ContainsFunc(s.Words[1:], func(word string) bool { return strings.HasSuffix(word, "clean") })
+	if !s.IsMake() {
+		return false
+	}
+	targets := makefile.Targets(s.Words[1:])
+	builds := func(target string) bool { return !strings.HasSuffix(target, "clean") }
+	return len(targets) > 0 && !slices.ContainsFunc(targets, builds)
 }

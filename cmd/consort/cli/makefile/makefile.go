@@ -89,17 +89,22 @@ func (all Set) Needs(targets []string, known map[string]bool) map[string]bool {
 	return needed
 }
 
+// Targets returns those arguments of make that are neither options nor variables.
+func Targets(arguments []string) []string {
+	return slices.DeleteFunc(slices.Clone(arguments), func(word string) bool {
+		isNumber := strings.Trim(word, "0123456789") == ""
+		return isNumber || strings.HasPrefix(word, "-") || strings.Contains(word, "=")
+	})
+}
+
 // Goals returns the targets that make is asked for by some arguments in a directory. With options that choose another
 // makefile, it returns none.
 func (all Set) Goals(dir string, arguments []string) (goals []string) {
-	for _, word := range arguments {
-		isNumber := strings.Trim(word, "0123456789") == ""
-		switch {
-		case choosesMakefile.MatchString(word):
-			return nil
-		case !isNumber && !strings.HasPrefix(word, "-") && !strings.Contains(word, "="):
-			goals = append(goals, path.Join(dir, word))
-		}
+	if slices.ContainsFunc(arguments, choosesMakefile.MatchString) {
+		return nil
+	}
+	for _, target := range Targets(arguments) {
+		goals = append(goals, path.Join(dir, target))
 	}
 	if goals != nil || all[dir] == nil {
 		return goals

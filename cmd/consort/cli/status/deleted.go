@@ -39,11 +39,15 @@ func (p *Project) isGivenUp(t *task) bool {
 	return false
 }
 
-// dropAbandoned removes the tasks of which nothing is left, and which no remaining task needs.
+// dropAbandoned removes the tasks of which nothing is left, and which no remaining task needs. The leftovers of
+// earlier runs are still listed.
 func (p *Project) dropAbandoned() {
 	isNeeded := map[*task]bool{}
 	for _, t := range slices.Backward(p.tasks) {
 		if !isNeeded[t] && p.isCleared(t) {
+			t.hasOnlyLeftovers = slices.ContainsFunc(t.leftover, exists)
+			t.files = nil
+			t.needs = nil
 			continue
 		}
 		isNeeded[t] = true
@@ -51,13 +55,13 @@ func (p *Project) dropAbandoned() {
 			isNeeded[n.task] = true
 		}
 	}
-	p.tasks = slices.DeleteFunc(p.tasks, func(t *task) bool { return !isNeeded[t] })
+	p.tasks = slices.DeleteFunc(p.tasks, func(t *task) bool { return !isNeeded[t] && !t.hasOnlyLeftovers })
 }
 
 // isCleared reports whether all outputs of a task are deleted, and the report need not ask for them.
 func (p *Project) isCleared(t *task) bool {
 	isLatest := t.done != nil && t.done == t.last() && t.done.Kind == history.Run && t.done.AtSite == ""
-	if !isLatest || len(t.files) == 0 || slices.ContainsFunc(slices.Concat(t.files, t.leftover), exists) {
+	if !isLatest || len(t.files) == 0 || slices.ContainsFunc(t.files, exists) {
 		return false
 	}
 	isWanted := func(path string) bool { return !slices.Contains(t.done.Inputs.Ignored, path) }

@@ -28,6 +28,8 @@ type task struct {
 	needs    []need
 	isActive bool // it is part of the report
 
+	hasOnlyLeftovers bool // see dropAbandoned
+
 	// See blind.go.
 	oldOutputs  []input // the task has received them, and has written them again
 	laterInputs []input // later steps write them

@@ -35,6 +35,7 @@ type verdict struct {
 	isIntact bool     // all other outputs are up to date
 
 	withOldLines map[string]string // outputs with the reasons, see appended.go
+	ofOtherModel []string          // inputs, see models.go
 	spared       []string          // outputs that no finding concerns, see spared.go
 
 	assumption string // under which it is up to date, see blind.go
@@ -102,7 +103,7 @@ func isEmpty(path string) bool {
 func (p *Project) judge(ctx context.Context, t *task) {
 	t.state = UpToDate
 	switch {
-	case t.done == nil:
+	case t.done == nil, t.hasOnlyLeftovers:
 	case t.done.Kind == history.Run:
 		p.judgeRun(ctx, t)
 	case t.done.Kind == history.Download:

@@ -52,8 +52,14 @@ func (p *Project) hasChanged(ctx context.Context, s *history.Step, path string, 
 func (p *Project) judgeLineage(ctx context.Context, t *task) {
 	for _, in := range t.inputs {
 		isOfEarlierRun := in.maker == nil || slices.Contains(in.maker.leftover, p.withoutLinks(in.path))
-		if isOfEarlierRun && in.Writers != nil && p.compare(ctx, in.path, in.Input) == history.Same {
-			p.judgeKept(ctx, t, in.path, p.origin(t.done, in.path, in.Input))
+		if !isOfEarlierRun || in.Writers == nil || p.compare(ctx, in.path, in.Input) != history.Same {
+			continue
+		}
+		origin := p.origin(t.done, in.path, in.Input)
+		if p.changedSource(ctx, origin) != "" && p.isOtherModel(ctx, t, in, origin) {
+			t.ofOtherModel = append(t.ofOtherModel, in.path)
+		} else {
+			p.judgeKept(ctx, t, in.path, origin)
 		}
 	}
 

@@ -8,7 +8,7 @@
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
 //   - lineage.go: files from other runs than the last run of their command
 //   - appended.go: files to which runs only append; spared.go: the files of a make that an edit does not concern
-//   - series.go: numbered files that a shorter run has left over
+//   - series.go: numbered files that a shorter run has left over; models.go: the files of an earlier model
 //   - printed.go: files that hold what jobs have printed, and are no outputs
 //   - blind.go: the files that a job may have read, and that no other rule compares
 //   - onlynode.go: edits of files that only the job's node is known not to have read
@@ -166,6 +166,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	r.Hints = append(r.Hints, p.mentionHints(shell)...)
 	r.Hints = append(r.Hints, p.deletionHints(shell)...)
 	r.Hints = append(r.Hints, p.failureHints()...)
+	r.Hints = append(r.Hints, p.modelHints()...)
 	r.Hints = append(r.Hints, p.onlyNodeHints(ctx, shell)...)
 	return r
 }
@@ -224,6 +225,9 @@ func (p *Project) lackingEntries(t *task) []Entry {
 	reason := t.reason
 	if len(lacked) > 1 && slices.Equal(lacked, p.deletedOutputs(t)) {
 		reason = fmt.Sprintf("%d outputs are missing", len(lacked))
+	}
+	if len(lacked) > 1 && len(lacked) == len(t.edited) {
+		reason = fmt.Sprintf("%d outputs were edited", len(lacked))
 	}
 	entries := []Entry{p.entry(t.done, lacked, t.state, reason)}
 
