@@ -12,7 +12,7 @@ import (
 )
 
 // clearCompiledModules takes back the reads of the Fortran modules whose sources the job has compiled. gfortran reads
-// the old x.mod only to compare it with the new one, and leaves it alone if both are equal.
+// the old x.mod only to compare it with the new one.
 func (o *observer) clearCompiledModules(files []markedFile, reads script.Reads) {
 	modules := map[string][]int{} // by name
 	isLinked := map[string]bool{} // objects that the job has used as they were, by name
@@ -21,7 +21,7 @@ func (o *observer) clearCompiledModules(files []markedFile, reads script.Reads) 
 		name := path.Base(f.Path)
 		switch ext := path.Ext(name); {
 		case reads[i] == script.NotRead:
-		case ext == ".mod" && reads[i] == script.Read && !f.IsNamed && o.isAsReceived(f):
+		case ext == ".mod" && !f.IsNamed:
 			modules[name] = append(modules[name], i)
 		case ext == ".o" && o.isAsReceived(f):
 			isLinked[name] = true

@@ -72,6 +72,7 @@ func (r *scriptRun) notePrinted(origin *receive.Origin) {
 		SHA256: text.SHA256(), Size: text.Size, FirstLine: text.FirstLine(), Ended: time.Now(), IsTable: isTable && !isLog,
 	}
 	if path != "" {
+		step.Printed.End = streams.Stat(r.Out).Size()
 		return
 	}
 	if err := r.record.ForgetRemadeStdout(step); err != nil {

@@ -56,6 +56,7 @@ func TestModuleOfFailedBuild(t *testing.T) {
 		`+build+" || sed -i 's/ +//' p.f90; "+build+`; consort run -q ./p >o.txt; consort status --check
 		consort crate --dry-run o.txt`, "!Warning")
 
+	u.ok(in+"sed -i s/k=1/k=1,j=2/ m.f90; "+build+"; consort run -q ./p >o.txt; consort status --check", "!Warning")
 	u.ok(in + "consort run -q gfortran -c m.f90; consort run -q sh -c 'grep -c use *.f90; gfortran -o q p.f90 m.o'")
 	u.ok(in+"consort prov show q", "m.mod")
 
@@ -92,6 +93,7 @@ func TestTableOfSeveralJobs(t *testing.T) {
 	for name, fill := range map[string]string{
 		"append": "echo '# n' >t.txt; for n in 1 2; do consort run -q sim.sh $n >>t.txt; done",
 		"tee":    "echo '# n' >t.txt; for n in 1 2; do consort run -q sim.sh $n | tee -a t.txt; done",
+		"prefix": "for n in 1 2; do printf '%s ' $n; consort run -q sim.sh $n; done >t.txt",
 		"loop":   "for n in 1 2; do consort run -q sim.sh $n; done >t.txt",
 	} {
 		in := enter("table-" + name)
@@ -106,6 +108,7 @@ func TestTableOfSeveralJobs(t *testing.T) {
 
 	in := enter("table-unread")
 	u.want(1, in+"echo 1 >p; consort run -q cat p >>t.txt; echo 2 >p; consort status --check", "t.txt has data from before p changed")
+	u.ok(enter("table-other") + "echo 1 >seed; consort run -q cp seed out; consort status --check")
 }
 
 func TestSeveralCommandsAppendToOneFile(t *testing.T) {

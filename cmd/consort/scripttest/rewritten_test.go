@@ -77,3 +77,63 @@ func TestSecondModelWithAnotherName(t *testing.T) {
 	u.ok(in+"rm mixed.txt b.dat last.txt; echo c >prefix; consort status", "!out of date")
 	u.ok(in+"echo >>sim.sh; consort status | "+onlyStates, "a.fig may be out of date")
 }
+
+func TestSecondModelInTwoSteps(t *testing.T) {
+	u := atDev(t)
+	in := enter("averages")
+	const model = "echo $n 1 >par; echo $n >avg.in; consort run -q sim.sh; consort run -q avg.sh"
+	u.ok(in+`echo 'read n v <par; echo $n $v >$n.dat' >sim.sh; echo 'read n <avg.in; sed s/^/avg/ $n.dat >$n.av' >avg.sh
+		for n in a b; do `+model+`; done; consort run -q cat a.av b.av >fig; consort status --check; consort crate --dry-run fig`,
+		"!Warning")
+	u.want(1, in+"echo >>sim.sh; consort run -q sim.sh; consort run -q avg.sh; consort status --check",
+		"a.av has data from before")
+}
+
+func TestTableWithFewerRows(t *testing.T) {
+	u := atDev(t)
+	in := enter("fewer")
+	u.ok(in+`echo '. ./model; echo $((k*$1)) >>table' >row.sh; echo k=1 >model; for x in 1 2 3; do consort run -q row.sh $x; done
+		echo k=2 >model; consort run -q row.sh 3; rm table; for x in 1 2; do consort run -q row.sh $x; done
+		consort run -q cp table fig; consort status`, "If you have left out row.sh 3 on purpose", "!Warning")
+	u.ok(in+"$(consort status 2>&1 | grep -o 'consort status --forget .*') --check; consort crate fig </dev/null", "!y/N")
+}
+
+func TestSharedDataOfTwoModels(t *testing.T) {
+	u := atDev(t)
+	in := enter("opacity")
+	const steps = "consort run -q sim.sh; consort run -q cat a.dat b.dat >fig; consort status --check"
+	u.ok(in + `echo 'cat opacity >$(cat par).dat' >sim.sh; echo 2 >opacity; echo a >par; consort run -q sim.sh; echo b >par; ` + steps)
+	u.want(1, in+"echo 7 >opacity; "+steps, "a.dat has data from before opacity changed")
+}
+
+func TestEditBetweenStepsOfScan(t *testing.T) {
+	u := atDev(t)
+	in := enter("between")
+	u.ok(in + `printf 'm=1\nk=2\n' | tee first >par; echo 'sed -i "s/^m=.*/m=$1/" par; cat par >r$1.txt' >step.sh
+		consort run -q step.sh 2; consort run -q step.sh 3; consort status --check`)
+	u.ok(in+"sed -i s/k=2/k=3/ par; consort status", "!delete these")
+	u.ok(in+"consort run -q step.sh 4; consort status | "+onlyStates, "r2.txt out of date", "r3.txt out of date", "r4.txt up to date")
+	u.ok(in + "consort status --check --accept par")
+}
+
+func TestTargetsOfMakeInAnyOrder(t *testing.T) {
+	testenv.Need(t, "make", "cc", "ar")
+	u := atDev(t)
+	const run = "consort run -q make -s"
+	for name, steps := range map[string]string{
+		"all": run + "; echo >>a.c; " + run + "; echo 'int j;' >>k.c; " + run + " a; " + run,
+		"two": run + " a; " + run + " b; echo 'int j;' >>k.c; " + run + " b; " + run + " a",
+	} {
+		u.ok(enter("order-"+name)+`echo 'int k;' >k.c; echo 'extern int k; int main(){return k;}' | tee a.c >b.c
+			printf 'all: a b\na: a.o libk.a\nb: b.o libk.a\nlibk.a: k.o\n\tar rc $@ $^\n' >Makefile
+			`+steps+"; consort status --check", "!Warning")
+	}
+}
+
+func TestTargetThatMakeNoLongerBuilds(t *testing.T) {
+	testenv.Need(t, "make")
+	u := atDev(t)
+	u.ok(enter("no-longer")+`echo 101 >a.dat; printf 'FIGS=a.txt b.txt\nall: $(FIGS)\n%%.txt: a.dat\n\tcat a.dat >$@\n' >Makefile
+		consort run -q make -s; sed -i 's/ b.txt//' Makefile; echo 505 >a.dat; consort run -q make -s; consort status | `+onlyStates,
+		"a.txt up to date", "b.txt left over")
+}

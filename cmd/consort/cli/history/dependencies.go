@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,8 +16,8 @@ import (
 
 // Dependencies describes a list with one package on each line, such as requirements.txt or environment.yml.
 type Dependencies struct {
-	Lines     []string `json:"lines"`     // see lineKey; the text may have passwords
-	Installed []string `json:"installed"` // the names of all packages of the job
+	Lines     []string          `json:"lines"`    // see lineKey; the text may have passwords
+	Installed map[string]string `json:"versions"` // the versions of all packages of the job, by name
 }
 
 // ReadDependencies returns nil for another kind of list, or if there is no lock.
@@ -26,17 +27,18 @@ func ReadDependencies(path string, lock *packages.Lock) *Dependencies {
 		return nil
 	}
 
-	d := new(Dependencies)
+	d := &Dependencies{Installed: map[string]string{}}
 	for _, line := range lines {
 		d.Lines = append(d.Lines, lineKey(line))
 	}
 	for _, e := range lock.Environments {
 		for _, p := range e.Packages {
-			d.Installed = append(d.Installed, packages.Normal(p.Name), p.Python)
+			if !p.IsForBuild() {
+				d.Installed[cmp.Or(p.Python, packages.Normal(p.Name))] = cmp.Or(p.Version, p.SHA256)
+				d.Installed[packages.Normal(p.Name)] = cmp.Or(p.Version, p.SHA256)
+			}
 		}
 	}
-	slices.Sort(d.Installed)
-	d.Installed = slices.Compact(d.Installed)
 	return d
 }
 
@@ -62,6 +64,19 @@ func listLines(path string) (lines []string) {
 
 func lineKey(line string) string { return filelist.Hash([]byte(line))[:12] }
 
+// HasOtherVersions reports whether two jobs had different versions of a package. Both can be nil.
+func (d *Dependencies) HasOtherVersions(other *Dependencies) bool {
+	if d == nil || other == nil {
+		return false
+	}
+	for name, version := range d.Installed {
+		if its := other.Installed[name]; its != "" && its != version {
+			return true
+		}
+	}
+	return false
+}
+
 // hasOnlyGrown reports whether a list still has all its lines, and no new line changes a package that the job had.
 func (d *Dependencies) hasOnlyGrown(path string) bool {
 	if d == nil {
@@ -78,7 +93,7 @@ func (d *Dependencies) hasOnlyGrown(path string) bool {
 			return false
 		}
 		hasVersion := match[2] != ""
-		if hasVersion && slices.Contains(d.Installed, packages.Normal(match[1])) {
+		if hasVersion && d.Installed[packages.Normal(match[1])] != "" {
 			return false
 		}
 	}

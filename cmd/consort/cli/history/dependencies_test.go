@@ -10,7 +10,7 @@ import (
 
 func TestEditsOfDependencyList(t *testing.T) {
 	const list = "scipy>=1.10\nemcee\n"
-	lock := &packages.Lock{Environments: []packages.Environment{{Packages: []packages.Package{{Name: "NumPy"}, {Name: "scipy"}}}}}
+	lock := &packages.Lock{Environments: []packages.Environment{{Packages: []packages.Package{{Name: "NumPy", Version: "2.1"}}}}}
 	path := filepath.Join(t.TempDir(), "requirements.txt")
 	save := func(text string) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -19,6 +19,11 @@ func TestEditsOfDependencyList(t *testing.T) {
 	}
 	save(list)
 	recorded := ReadDependencies(path, lock)
+
+	lock.Environments[0].Packages = []packages.Package{{Name: "numpy", Version: "1.26"}}
+	if !recorded.HasOtherVersions(ReadDependencies(path, lock)) || recorded.HasOtherVersions(recorded) {
+		t.Error("want other versions only for the lock with an older numpy")
+	}
 
 	for text, isHarmless := range map[string]bool{
 		list + "astropy\n":                      true,

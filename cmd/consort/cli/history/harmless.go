@@ -56,7 +56,11 @@ func (r *Record) Accept(ctx context.Context, disk *Disk, s *Step, isMeant func(p
 	in := r.LoadInputs(s)
 	for _, files := range []map[string]Input{in.Files, in.Checked} {
 		for path, f := range files {
-			if !isMeant(path) || disk.CompareInput(ctx, path, f) != Edited {
+			if !isMeant(path) {
+				continue
+			}
+			isGrownList := f.Dependencies != nil && disk.Compare(ctx, path, f.Content) == Edited
+			if !isGrownList && disk.CompareInput(ctx, path, f) != Edited {
 				continue
 			}
 			f.Accepted = Accepted{Content: disk.Content(ctx, path)}

@@ -21,7 +21,8 @@ type Print struct {
 	FirstLine string    `json:"firstLine"` // its SHA-256, without the newline
 	Ended     time.Time `json:"ended"`
 	// IsTable means that Step.PrintedTo collects results, and is no log.
-	IsTable bool `json:"isTable,omitempty"`
+	IsTable bool  `json:"isTable,omitempty"`
+	End     int64 `json:"end,omitempty"` // the size of that file after the job
 }
 
 // Table returns the path of the file in which the step's standard output was collected with other results, or "".
@@ -40,81 +41,83 @@ func (s *Step) wasRunningAt(t time.Time) bool {
 
 // Printers finds the runs whose standard output is in a file.
 type Printers struct {
-	byText  map[string]*Step   // the last run by Print.SHA256
-	sizes   map[string][]int64 // by Print.FirstLine
-	piped   []*Step
-	isTable map[string]bool // by path
+	byTable map[string][]*Step // by path, the oldest first
+	piped   []*Step            // likewise
 }
 
 // Printers returns the runs whose standard output is no output.
 func (r *Record) Printers() *Printers {
-	p := &Printers{byText: map[string]*Step{}, sizes: map[string][]int64{}, isTable: map[string]bool{}}
+	p := &Printers{byTable: map[string][]*Step{}}
 	for _, s := range r.Steps() {
-		text := s.Printed
-		if text.Size == 0 || s.Stdout != "" || s.IsForgotten {
-			continue
-		}
-		if s.Table() == "" && !script.IsDistinctive(text.Size) {
-			continue
-		}
-
-		p.byText[text.SHA256] = s
-		if !slices.Contains(p.sizes[text.FirstLine], text.Size) {
-			p.sizes[text.FirstLine] = append(p.sizes[text.FirstLine], text.Size)
-		}
-		if s.PrintedTo == "" {
+		switch {
+		case s.Printed.Size == 0 || s.Stdout != "" || s.IsForgotten:
+		case s.Table() != "":
+			p.byTable[s.Table()] = append(p.byTable[s.Table()], s)
+		case s.PrintedTo == "" && script.IsDistinctive(s.Printed.Size):
 			p.piped = append(p.piped, s)
-		} else if s.Table() != "" {
-			p.isTable[s.Table()] = true
 		}
 	}
 	return p
 }
 
-// Of returns the runs whose whole standard output is in a file. Of several runs with one text, the last one counts. The
-// file is searched only if it is a table, or if it was last written while a job printed into a pipe, as with "tee -a".
-// sha256 is the checksum of the file, or "".
-func (p *Printers) Of(path, sha256 string) []*Step {
+// Of returns the runs whose whole standard output is in a file. Of several runs with one text, the last one counts. What
+// went into a pipe is searched only in a file that was last written during such a run, as with "tee -a".
+func (p *Printers) Of(path string) []*Step {
 	const mostBytes = 64 << 20
-	if s := p.byText[sha256]; s != nil {
-		return []*Step{s}
-	}
-	if !p.isTable[path] && len(p.piped) == 0 {
+	candidates := p.byTable[path]
+	if len(candidates)+len(p.piped) == 0 {
 		return nil
 	}
 	info, err := os.Stat(path)
 	if err != nil || info.Size() > mostBytes {
 		return nil
 	}
-	mayHaveWritten := func(s *Step) bool { return s.wasRunningAt(info.ModTime()) }
-	if !p.isTable[path] && !slices.ContainsFunc(p.piped, mayHaveWritten) {
+
+	isNear := func(s *Step) bool { return IsWithin(path, s.Project) }
+	mayHaveWritten := func(s *Step) bool { return isNear(s) && s.wasRunningAt(info.ModTime()) }
+	if slices.ContainsFunc(p.piped, mayHaveWritten) {
+		for _, s := range p.piped {
+			if isNear(s) {
+				candidates = append(slices.Clip(candidates), s)
+			}
+		}
+		slices.SortFunc(candidates, compareSteps)
+	}
+	if len(candidates) == 0 {
 		return nil
 	}
-
 	text, _ := os.ReadFile(path) // an unreadable file has no lines
-	var steps []*Step
-	for len(text) > 0 {
-		line, rest, _ := bytes.Cut(text, []byte("\n"))
-		if s := p.atStart(text, line); s != nil {
-			steps = append(steps, s)
-			rest = text[s.Printed.Size:]
-		}
-		text = rest
-	}
-	return steps
+	return findPrints(text, candidates)
 }
 
-// atStart returns the run with the longest standard output with which a text begins, or nil.
-func (p *Printers) atStart(text, firstLine []byte) (longest *Step) {
-	for _, size := range p.sizes[filelist.Hash(firstLine)] {
-		if size > int64(len(text)) || longest != nil && size < longest.Printed.Size {
-			continue
-		}
-		if s := p.byText[filelist.Hash(text[:size])]; s != nil {
-			longest = s
+// findPrints looks for the text of each step where the step has left it, and at the start of each line.
+func findPrints(text []byte, steps []*Step) (found []*Step) {
+	lastWith := map[string]*Step{} // by Print.SHA256
+	sizes := map[string][]int64{}  // by Print.FirstLine
+	for _, s := range steps {
+		lastWith[s.Printed.SHA256] = s
+		if !slices.Contains(sizes[s.Printed.FirstLine], s.Printed.Size) {
+			sizes[s.Printed.FirstLine] = append(sizes[s.Printed.FirstLine], s.Printed.Size)
 		}
 	}
-	return longest
+	isFound := map[*Step]bool{}
+	look := func(start, size int64) {
+		if start >= 0 && start+size <= int64(len(text)) {
+			isFound[lastWith[filelist.Hash(text[start:start+size])]] = true
+		}
+	}
+
+	for _, s := range steps {
+		look(s.Printed.End-s.Printed.Size, s.Printed.Size)
+	}
+	start := int64(0)
+	for line := range bytes.Lines(text) {
+		for _, size := range sizes[filelist.Hash(bytes.TrimSuffix(line, []byte("\n")))] {
+			look(start, size)
+		}
+		start += int64(len(line))
+	}
+	return slices.DeleteFunc(slices.Clone(steps), func(s *Step) bool { return !isFound[s] })
 }
 
 // sparePrinters takes the runs out of a set whose results are still in a table.
@@ -131,7 +134,7 @@ func (r *Record) sparePrinters(unwanted map[*Step]bool) {
 
 	printers := r.Printers()
 	for path := range tables {
-		for _, s := range printers.Of(path, "") {
+		for _, s := range printers.Of(path) {
 			delete(unwanted, s)
 		}
 	}

@@ -68,6 +68,27 @@ func (f Files) Untouched(dir, edited string, includers []string) map[string]bool
 	return untouched
 }
 
+// NeededByGoals returns the goals of a command with all their prerequisites, or nil if only make can tell these.
+func (f Files) NeededByGoals(dir string, arguments []string) map[string]bool {
+	all := parse(dir, f.Texts, wildcard)
+	m := all[dir]
+	goals := all.Goals(dir, arguments)
+	callsMake := func(r *recipe) bool { return strings.Contains(strings.ToLower(r.text), "make") }
+	if len(all) > 1 || goals == nil || m.hasHiddenRules() || slices.ContainsFunc(m.recipes, callsMake) {
+		return nil
+	}
+
+	m.addBuiltInRules(dir, f)
+	needed := m.needs(dir, slices.Clone(goals), f.Known)
+	for _, goal := range goals {
+		needed[goal] = true
+	}
+	if hasWildcard(slices.Collect(maps.Keys(needed))) {
+		return nil
+	}
+	return needed
+}
+
 // hasHiddenRules reports whether functions give prerequisites to targets that only make can tell.
 func (m *makefile) hasHiddenRules() bool {
 	isEval := func(s setting) bool { return strings.Contains(s.line, "(eval") }

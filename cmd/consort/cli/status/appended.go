@@ -60,7 +60,7 @@ func (p *Project) judgeAppended(ctx context.Context, t *task, in input) {
 	}
 	path := p.withoutLinks(in.path)
 	source := p.changedSourceOf(ctx, p.origin(t.done, in.path, in.Input), in.path)
-	if source == "" {
+	if source == "" || !p.hasLinesOf(t.done, path) {
 		return
 	}
 
@@ -69,6 +69,29 @@ func (p *Project) judgeAppended(ctx context.Context, t *task, in input) {
 		p.stale[path] = t.withOldLines[path]
 		p.staleSources[source] = true
 	}
+}
+
+// hasLinesOf is false if a file was begun again after a run.
+func (p *Project) hasLinesOf(run *history.Step, path string) bool {
+	s := p.makerOf(path)
+	for s != run && p.byStep[s] != nil {
+		s = p.continuedRun(s, path)
+	}
+	return s == run
+}
+
+// droppedHints is for the commands whose lines a rebuilt table lacks, although a later step has already read that table.
+func (p *Project) droppedHints() (hints []string) {
+	for _, t := range p.tasks {
+		needsIt := func(reader *task) bool {
+			isTask := func(n need) bool { return n.task == t && n.isDoubt && !n.isUsedUp }
+			return slices.ContainsFunc(reader.needs, isTask) && reader.done.Started.After(t.done.Started)
+		}
+		if len(t.files) == 0 && t.mustRun && p.isUndone(t) && slices.ContainsFunc(p.tasks, needsIt) {
+			hints = append(hints, "If you have left out "+title(t.done)+" on purpose, run: consort status --forget "+t.done.ID)
+		}
+	}
+	return hints
 }
 
 func (t *task) noteOldLines(path, reason string) {

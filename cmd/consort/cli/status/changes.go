@@ -18,6 +18,9 @@ func (p *Project) compare(ctx context.Context, path string, in history.Input) hi
 	if change == history.Edited && p.isSameProgram(ctx, path, in) {
 		return history.Same
 	}
+	if change == history.Same && in.Dependencies != nil && p.hasForcedVersions(ctx, path, in) {
+		return history.Edited
+	}
 	if change != history.Missing {
 		return change
 	}
@@ -34,6 +37,21 @@ func (p *Project) compare(ctx context.Context, path string, in history.Input) hi
 		return history.Same
 	}
 	return history.Edited
+}
+
+// hasForcedVersions reports whether a package that was added to a dependency list has changed the version of another one.
+// Only a run with the new list can show that.
+func (p *Project) hasForcedVersions(ctx context.Context, path string, in history.Input) bool {
+	now := p.disk.Content(ctx, path).SHA256
+	if now == in.SHA256 || now == in.Accepted.SHA256 {
+		return false
+	}
+	for _, s := range slices.Backward(p.steps) {
+		if later := p.record.LoadInputs(s).Files[path]; later.Dependencies != nil {
+			return later.SHA256 != in.SHA256 && in.Dependencies.HasOtherVersions(later.Dependencies)
+		}
+	}
+	return false
 }
 
 // findIntermediates finds the files that a task has certainly read. Deleting such an output outdates nothing.

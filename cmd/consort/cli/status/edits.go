@@ -47,6 +47,27 @@ func (p *Project) asInput(t *task, made history.Product) (history.Input, bool) {
 	return in, isRestored && !t.isBlind() && !t.done.Inputs.OnlyNode
 }
 
+// judgeLaterEdits looks for a hand edit of a file that a task has read and rewritten, and that later runs have rewritten too.
+func (p *Project) judgeLaterEdits(t *task) {
+	for _, in := range t.usedUp {
+		if in.Access != script.Read || !t.hasWritten(p.withoutLinks(in.path)) {
+			continue
+		}
+		isKnown := map[string]bool{} // the user may only have restored an earlier version
+		for _, s := range p.steps {
+			own, isInput := p.record.LoadInputs(s).Files[in.path]
+			if !isInput || own.Job != "" || s.Outputs[p.withoutLinks(in.path)].SHA256 == "" {
+				continue
+			}
+			if !s.Started.After(t.done.Started) {
+				isKnown[own.SHA256] = true
+			} else if !isKnown[own.SHA256] && in.Accepted.Modified < own.Modified {
+				t.outdate(Outdated, p.shown(in.path)+" has changed")
+			}
+		}
+	}
+}
+
 // hasReadEdit reports whether another command has certainly read an output with other content than was delivered.
 func (p *Project) hasReadEdit(maker *task, made history.Product) bool {
 	for s, t := range p.byStep {

@@ -70,14 +70,16 @@ func latestRun(record *history.Record, top string) *history.Step {
 
 // collectTasks groups all steps, and returns the tasks by rank.
 func (p *Project) collectTasks(latest *history.Step) (tasks []*task) {
-	steps := p.record.Steps()
-	keys := commandKeys(steps)
-	for _, s := range steps {
+	keys := commandKeys(p.steps)
+	for _, s := range p.steps {
 		if s.PrintedTo != "" {
 			p.isPrinted[filepath.Join(s.Dir, s.PrintedTo)] = true
 		}
 		if s.IsForgotten {
 			continue
+		}
+		if s.IsMake() && s.IsDelivered {
+			p.makes = append(p.makes, s)
 		}
 		key := keys[s]
 		if p.byKey[key] == nil {
@@ -258,7 +260,8 @@ func (p *Project) breakCycles() {
 			}
 			isLater[n.task] = n.rank > t.rank && n.reaches(t, isAny, map[*task]bool{})
 			isIgnored[n.task] = isLater[n.task] && n.reaches(t, isObserved, map[*task]bool{})
-			if isIgnored[n.task] && !n.isDoubt && !n.isOrder {
+			isOneBuild := t.last().IsMake() && n.last().IsMake() // make knows the true order
+			if isIgnored[n.task] && !n.isDoubt && !n.isOrder && !isOneBuild {
 				p.notef("%s reads %s, which a later step writes. Changes to that file are ignored, because the "+
 					"two steps would otherwise keep making each other out of date.", title(t.last()), p.nameOf(n))
 			}

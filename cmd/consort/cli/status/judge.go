@@ -152,6 +152,7 @@ func (p *Project) judgeRun(ctx context.Context, t *task) {
 	for _, path := range t.files {
 		p.judgeOutput(ctx, t, path)
 	}
+	p.judgeLaterEdits(t)
 	p.judgeUsedUp(t)
 	p.judgeLineage(ctx, t)
 	p.judgeSeries(t)

@@ -26,7 +26,7 @@ func (p *Project) changedSource(ctx context.Context, s *history.Step) string {
 		if p.onlyAppends(s, files[path]) || p.isTrusted(s, path, files[path]) {
 			continue
 		}
-		changed := p.changedSourceOf(ctx, p.origin(s, path, files[path]), path)
+		changed := p.changedBehind(ctx, s, path, files[path])
 		if changed == "" && p.hasChanged(ctx, s, path, files[path]) {
 			changed = path
 		}
@@ -56,7 +56,7 @@ func (p *Project) judgeLineage(ctx context.Context, t *task) {
 			continue
 		}
 		origin := p.origin(t.done, in.path, in.Input)
-		if p.changedSource(ctx, origin) != "" && p.isOtherModel(ctx, t, in, origin) {
+		if p.changedSource(ctx, origin) != "" && p.isOtherModel(ctx, t.done, in.path, origin) {
 			t.ofOtherModel = append(t.ofOtherModel, in.path)
 		} else {
 			p.judgeKept(ctx, t, in.path, origin)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/makefile"
 )
 
 // make decides by itself which of its files are out of date. So a successful run stands for the earlier runs of the same
@@ -48,6 +49,10 @@ func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
 		return false
 	}
 
+	if p.droppedTargets(earlier, done)[filepath.ToSlash(path)] && !IsBuildFile(path) {
+		return false
+	}
+
 	checked := p.record.LoadInputs(done).Checked
 	if checked == nil { // an older client has recorded the run
 		return true
@@ -55,6 +60,35 @@ func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
 	out := earlier.Outputs[path]
 	f, isReceived := checked[path]
 	return isReceived && (f.SHA256 == out.SHA256 || f.SHA256 == out.Accepted.SHA256)
+}
+
+// droppedTargets returns the files that the goals of a command needed in an earlier run, and no longer need. make has
+// not looked at them.
+func (p *Project) droppedTargets(earlier, done *history.Step) map[string]bool {
+	if dropped, isKnown := p.dropped[earlier]; isKnown {
+		return dropped
+	}
+	needs := func(s *history.Step) map[string]bool {
+		files := makefile.Files{Texts: p.makefilesOf(s), Known: map[string]bool{}}
+		for path := range p.record.LoadInputs(earlier).Files {
+			files.Known[filepath.ToSlash(path)] = true
+		}
+		for path := range earlier.Outputs {
+			files.Known[filepath.ToSlash(path)] = true
+			files.Built = append(files.Built, filepath.ToSlash(path))
+		}
+		return files.NeededByGoals(filepath.ToSlash(s.Dir), s.Words[1:])
+	}
+
+	var dropped map[string]bool
+	if !maps.Equal(p.makefilesOf(earlier), p.makefilesOf(done)) {
+		if now := needs(done); now != nil {
+			dropped = needs(earlier)
+			maps.DeleteFunc(dropped, func(file string, _ bool) bool { return now[file] })
+		}
+	}
+	p.dropped[earlier] = dropped
+	return dropped
 }
 
 // inputsOf returns the files on which the results of a run depend. The caller must not change the map.
@@ -99,7 +133,10 @@ func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 	maps.Copy(files, unvouched)
 
 	key := []string{s.Key()}
-	maps.DeleteFunc(files, func(_ string, f history.Input) bool { return slices.Equal(f.Writers, key) })
+	maps.DeleteFunc(files, func(path string, f history.Input) bool {
+		_, isRewritten := s.Outputs[p.withoutLinks(path)]
+		return slices.Equal(f.Writers, key) || isRewritten && p.isOnlyOfMake(f)
+	})
 	return files
 }
 
@@ -131,11 +168,24 @@ func (p *Project) sourcesOf(s *history.Step) map[string]history.Input {
 		for path, old := range p.sourcesOf(earlier) {
 			_, isRewritten := s.Outputs[p.withoutLinks(path)]
 			if _, isRead := files[path]; !isRead && !isRewritten && old.Job == "" && exists(path) {
-				files[path] = old
+				files[path] = p.lastReadByMake(earlier, path, old)
 			}
 		}
 	}
 	return files
+}
+
+// lastReadByMake returns the version of a source that the last successful make in a run's directory has read, or old.
+func (p *Project) lastReadByMake(since *history.Step, path string, old history.Input) history.Input {
+	for _, s := range p.makes {
+		if s.Dir != since.Dir || s.HasFailed || !s.Started.After(since.Started) {
+			continue
+		}
+		if f, isRead := p.record.LoadInputs(s).Files[path]; isRead {
+			old = f
+		}
+	}
+	return old
 }
 
 // isOnlyOfMake reports whether runs of make, and no other commands, have written an input.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"consort/cmd/consort/cli/history"
 )
@@ -12,31 +11,55 @@ import (
 // People compute a second model by editing the parameter file, which also has the name of the output. The first model's
 // files are then still right. Consort can only guess that, so their readers get a hint.
 
-// isOtherModel reports whether a leftover input of a task differs from its command's last run only by such an edit.
-func (p *Project) isOtherModel(ctx context.Context, reader *task, in input, earlier *history.Step) bool {
+// changedBehind returns a changed source of one input of a run, or "". The parameters of another model do not count.
+func (p *Project) changedBehind(ctx context.Context, reader *history.Step, path string, in history.Input) string {
+	origin := p.origin(reader, path, in)
+	source := p.changedSourceOf(ctx, origin, path)
+	if source != "" && p.isOtherModel(ctx, reader, path, origin) {
+		return ""
+	}
+	return source
+}
+
+// isOtherModel reports whether the run that has left an input over differs from its command's next run only by such an
+// edit.
+func (p *Project) isOtherModel(ctx context.Context, reader *history.Step, input string, earlier *history.Step) bool {
 	t := p.byStep[earlier]
-	if t == nil || t == reader || t.done == earlier || t.done == nil || t.done.HasFailed || t.done.IsMake() {
+	if t == nil || t == p.byStep[reader] || earlier.IsMake() || !p.isLeftover(earlier, p.withoutLinks(input)) {
 		return false
 	}
-	if !hasNewOutputLike(t.done, earlier, in.path) {
+	next := t.successAfter(earlier)
+	if next == nil || !hasNewOutputLike(next, earlier, input) {
 		return false
 	}
-	isMixed := func(other input) bool { return other.maker == t && earlier.Outputs[other.path].SHA256 != "" }
-	if slices.ContainsFunc(reader.inputs, isMixed) { // the last run has replaced a part of the first model
-		return false
+	for path := range p.inputsOf(reader) {
+		isReplaced := earlier.Outputs[path].SHA256 != "" && p.byStep[p.makerOf(path)] == t && p.makerOf(path) != earlier
+		if isReplaced { // the reader mixes two models
+			return false
+		}
 	}
 
-	now := p.inputsOf(t.done)
+	now := p.inputsOf(next)
 	for path, old := range p.inputsOf(earlier) {
 		isParameter := old.IsReadData() && old.Job == "" && now[path].IsReadData() && now[path].SHA256 != old.SHA256
 		if isParameter {
 			continue
 		}
-		if p.hasChanged(ctx, earlier, path, old) || p.changedSourceOf(ctx, p.origin(earlier, path, old), path) != "" {
+		if p.hasChanged(ctx, earlier, path, old) || p.changedBehind(ctx, earlier, path, old) != "" {
 			return false
 		}
 	}
 	return true
+}
+
+// successAfter returns the first later run of a task that has completed, or nil.
+func (t *task) successAfter(earlier *history.Step) *history.Step {
+	for _, s := range t.steps {
+		if s.IsDelivered && !s.HasFailed && s.Started.After(earlier.Started) {
+			return s
+		}
+	}
+	return nil
 }
 
 // hasNewOutputLike reports whether a run has written a file of the type of path that an earlier run has not.

@@ -17,14 +17,14 @@ type oldPrint struct {
 	source  string
 }
 
-// oldPrintIn returns the first such text in a file, or nil. sha256 is the file's checksum, or "".
-func (p *Project) oldPrintIn(ctx context.Context, path, sha256 string) *oldPrint {
+// oldPrintIn returns the first such text in a file, or nil.
+func (p *Project) oldPrintIn(ctx context.Context, path string) *oldPrint {
 	if old, isKnown := p.oldPrints[path]; isKnown {
 		return old
 	}
 	p.oldPrints[path] = nil
 
-	for _, s := range p.printers.Of(path, sha256) {
+	for _, s := range p.printers.Of(path) {
 		if p.byStep[s] == nil {
 			continue
 		}
@@ -44,7 +44,7 @@ func (p *Project) judgePrinted(ctx context.Context, t *task) {
 		if in.maker != nil || !in.IsReadData() || p.compare(ctx, in.path, in.Input) != history.Same {
 			continue
 		}
-		if old := p.oldPrintIn(ctx, in.path, in.SHA256); old != nil {
+		if old := p.oldPrintIn(ctx, in.path); old != nil {
 			t.find(MaybeOutdated, p.oldDataReason(in.path, old.source))
 		}
 	}
@@ -52,13 +52,13 @@ func (p *Project) judgePrinted(ctx context.Context, t *task) {
 
 // printedEntries has a line and a warning for each such file that is a table, or that a task has read.
 func (p *Project) printedEntries(ctx context.Context) (entries []Entry) {
-	for _, s := range p.record.Steps() {
+	for _, s := range p.steps {
 		table := s.Table()
 		if table == "" || !history.IsWithin(table, p.top) {
 			continue
 		}
 		if _, isOutput := p.record.At(table); !isOutput {
-			p.oldPrintIn(ctx, table, "")
+			p.oldPrintIn(ctx, table)
 		}
 	}
 

@@ -134,11 +134,13 @@ func (p *Project) warnOfRepeats(t *task) {
 	var appender *task
 	var appended []string
 	for _, in := range t.usedUp {
-		if p.onlyAppends(t.done, in.Input) && p.stale[p.withoutLinks(in.path)] != "" { // see warnOfStaleFiles
+		path := p.withoutLinks(in.path)
+		isExplained := p.stale[path] != "" // by warnOfStaleFiles
+		if p.onlyAppends(t.done, in.Input) && (isExplained || !p.hasLinesOf(t.done, path)) {
 			continue
 		}
-		isRestored := t.done.Outputs[p.withoutLinks(in.path)].SHA256 == in.SHA256
-		if in.maker == nil && (isRestored || p.isEdited[p.withoutLinks(in.path)]) {
+		isRestored := t.done.Outputs[path].SHA256 == in.SHA256
+		if in.maker == nil && (isRestored || p.isEdited[path]) {
 			continue
 		}
 		isDue := t.mustRun && t.obstacle == "" && exists(in.path)
@@ -155,7 +157,7 @@ func (p *Project) warnOfRepeats(t *task) {
 			return
 		}
 		isFirstUpdate := in.IsUpdated && len(in.Writers) == 1
-		if isDue && isFirstUpdate && in.maker.mustRun {
+		if isDue && isFirstUpdate && in.maker.mustRun && !p.hasReadOriginal(in.maker, in.path) {
 			appender = in.maker
 			appended = append(appended, in.path)
 		}
@@ -164,6 +166,11 @@ func (p *Project) warnOfRepeats(t *task) {
 	if appender != nil {
 		p.notef("If %s appends to existing files, delete these before you run the commands: %s", title(appender.last()), p.some(appended))
 	}
+}
+
+// hasReadOriginal reports whether a task has read a file before writing it, so that the file must not be deleted.
+func (p *Project) hasReadOriginal(t *task, path string) bool {
+	return t.done != nil && p.inputsOf(t.done)[path].Access == script.Read
 }
 
 func (p *Project) titles(keys []string) string {

@@ -74,6 +74,7 @@ type Entry struct {
 // Project makes one Report.
 type Project struct {
 	record    *history.Record
+	steps     []*history.Step // of the record, the oldest first
 	top, here string
 	disk      *history.Disk
 	facts     Facts
@@ -81,6 +82,7 @@ type Project struct {
 	tasks     []*task // those of the report, in order
 	byKey     map[string]*task
 	byStep    map[*history.Step]*task
+	makes     []*history.Step // the runs of make, the oldest first
 	printers  *history.Printers
 	downloads map[string]time.Time // by job or sweep
 
@@ -92,6 +94,7 @@ type Project struct {
 	restarted map[*history.Step]map[string]*history.Step // see restarterOf
 	continued map[*history.Step]map[string]*history.Step // see continuedRun
 	sources   map[*history.Step]map[string]history.Input // see sourcesOf
+	dropped   map[*history.Step]map[string]bool          // see droppedTargets
 	oldPrints map[string]*oldPrint                       // see oldPrintIn
 	changed   map[*history.Step]string                   // see changedSource
 
@@ -112,7 +115,7 @@ func New(record *history.Record, top, here string) *Project {
 	latest := latestRun(record, top)
 	record, cleaned := record.WithoutCleaning()
 	p := &Project{
-		record: record, top: top, here: here, warnings: []string{},
+		record: record, steps: record.Steps(), top: top, here: here, warnings: []string{},
 		byKey: map[string]*task{}, byStep: map[*history.Step]*task{}, downloads: map[string]time.Time{},
 		resolved: map[string]string{}, listed: map[string]map[string][]string{},
 		changed: map[*history.Step]string{}, stale: map[string]string{}, appeared: map[string][]string{},
@@ -120,6 +123,7 @@ func New(record *history.Record, top, here string) *Project {
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
 		modules: map[string]fortran.Modules{}, printers: record.Printers(), oldPrints: map[string]*oldPrint{},
 		sources:   map[*history.Step]map[string]history.Input{},
+		dropped:   map[*history.Step]map[string]bool{},
 		restarted: map[*history.Step]map[string]*history.Step{},
 		continued: map[*history.Step]map[string]*history.Step{},
 	}
@@ -167,6 +171,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	r.Hints = append(r.Hints, p.deletionHints(shell)...)
 	r.Hints = append(r.Hints, p.failureHints()...)
 	r.Hints = append(r.Hints, p.modelHints()...)
+	r.Hints = append(r.Hints, p.droppedHints()...)
 	r.Hints = append(r.Hints, p.onlyNodeHints(ctx, shell)...)
 	return r
 }
