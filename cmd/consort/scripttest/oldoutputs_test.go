@@ -59,6 +59,8 @@ func TestModuleOfFailedBuild(t *testing.T) {
 	u.ok(in+"sed -i s/k=1/k=1,j=2/ m.f90; "+build+"; consort run -q ./p >o.txt; consort status --check", "!Warning")
 	u.ok(in + "consort run -q gfortran -c m.f90; consort run -q sh -c 'grep -c use *.f90; gfortran -o q p.f90 m.o'")
 	u.ok(in+"consort prov show q", "m.mod")
+	u.ok(enter("comment")+`cp ../module/*.f90 .; consort run -q gfortran -c m.f90; echo '! c' >>m.f90
+		consort run -q gfortran -c m.f90; consort run -q gfortran -o p p.f90 m.o; consort status --check`, "!Warning")
 
 	const runMake = "consort run -q make"
 	u.ok(in+`printf 'p: m.o p.o\n\tgfortran -o p m.o p.o\np.o: m.mod\n%%.o: %%.f90\n\tgfortran -c $<\n' >Makefile
@@ -108,6 +110,8 @@ func TestTableOfSeveralJobs(t *testing.T) {
 
 	in := enter("table-unread")
 	u.want(1, in+"echo 1 >p; consort run -q cat p >>t.txt; echo 2 >p; consort status --check", "t.txt has data from before p changed")
+	u.want(1, enter("table-short")+"echo 1 >p; consort run -q cat p | tee t; consort run -q cp t fig; echo 2 >p; consort status --check",
+		"t has data from before p changed")
 	u.ok(enter("table-other") + "echo 1 >seed; consort run -q cp seed out; consort status --check")
 }
 

@@ -104,6 +104,7 @@ func TestSharedDataOfTwoModels(t *testing.T) {
 	const steps = "consort run -q sim.sh; consort run -q cat a.dat b.dat >fig; consort status --check"
 	u.ok(in + `echo 'cat opacity >$(cat par).dat' >sim.sh; echo 2 >opacity; echo a >par; consort run -q sim.sh; echo b >par; ` + steps)
 	u.want(1, in+"echo 7 >opacity; "+steps, "a.dat has data from before opacity changed")
+	u.want(1, in+"echo a >par; "+steps+" || true; echo 8 >opacity; echo b >par; "+steps, "a.dat has data from before")
 }
 
 func TestEditBetweenStepsOfScan(t *testing.T) {

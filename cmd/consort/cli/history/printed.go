@@ -53,7 +53,7 @@ func (r *Record) Printers() *Printers {
 		case s.Printed.Size == 0 || s.Stdout != "" || s.IsForgotten:
 		case s.Table() != "":
 			p.byTable[s.Table()] = append(p.byTable[s.Table()], s)
-		case s.PrintedTo == "" && script.IsDistinctive(s.Printed.Size):
+		case s.PrintedTo == "":
 			p.piped = append(p.piped, s)
 		}
 	}
@@ -77,7 +77,8 @@ func (p *Printers) Of(path string) []*Step {
 	mayHaveWritten := func(s *Step) bool { return isNear(s) && s.wasRunningAt(info.ModTime()) }
 	if slices.ContainsFunc(p.piped, mayHaveWritten) {
 		for _, s := range p.piped {
-			if isNear(s) {
+			isWholeFile := s.Printed.Size == info.Size() && s.wasRunningAt(info.ModTime())
+			if isNear(s) && (script.IsDistinctive(s.Printed.Size) || isWholeFile) {
 				candidates = append(slices.Clip(candidates), s)
 			}
 		}

@@ -22,6 +22,24 @@ func (p *Project) modulesIn(path string) fortran.Modules {
 
 func (p *Project) definedModules(source string) []string { return p.modulesIn(source).Defined }
 
+// hasCompiled reports whether a run has read the source of a module, and not the module. A compiler leaves a module alone
+// that would stay the same, as make does with its targets.
+func (p *Project) hasCompiled(s *history.Step, path string) bool {
+	if filepath.Ext(path) != ".mod" {
+		return false
+	}
+	inputs := p.record.LoadInputs(s).Files
+	if _, isInput := inputs[path]; isInput {
+		return false
+	}
+	for source := range inputs {
+		if slices.Contains(p.definedModules(source), filepath.Base(path)) {
+			return true
+		}
+	}
+	return false
+}
+
 // changedModules returns the modules of a source, without those whose compiled file is still as a run has written it.
 // An edit of a comment or of a procedure's body leaves that file alone, and the module's users need no new build.
 func (p *Project) changedModules(s *history.Step, source string) []string {

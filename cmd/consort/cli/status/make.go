@@ -42,11 +42,14 @@ func buildingAll(s *history.Step) []string {
 // isKeptByMake reports whether the last run of a command has received the output of an earlier run, and has left it alone.
 func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
 	done := p.byStep[earlier].done
-	if done == nil || !done.IsMake() || done.HasFailed || !earlier.Started.Before(done.Started) {
+	if done == nil || done.HasFailed || !earlier.Started.Before(done.Started) {
 		return false
 	}
 	if _, isWritten := done.Outputs[path]; isWritten {
 		return false
+	}
+	if !done.IsMake() {
+		return p.hasCompiled(done, path)
 	}
 
 	if p.droppedTargets(earlier, done)[filepath.ToSlash(path)] && !IsBuildFile(path) {

@@ -40,9 +40,11 @@ func (p *Project) isOtherModel(ctx context.Context, reader *history.Step, input 
 	}
 
 	now := p.inputsOf(next)
+	hasParameters := false // of two edited files, one can be data that both models share
 	for path, old := range p.inputsOf(earlier) {
 		isParameter := old.IsReadData() && old.Job == "" && now[path].IsReadData() && now[path].SHA256 != old.SHA256
-		if isParameter {
+		if isParameter && !hasParameters {
+			hasParameters = true
 			continue
 		}
 		if p.hasChanged(ctx, earlier, path, old) || p.changedBehind(ctx, earlier, path, old) != "" {
