@@ -82,6 +82,9 @@ func (c *crateExport) sayDoubts() {
 	c.sayList("These steps are included only because a job may have read their outputs; to drop a step, exclude "+
 		"its outputs with --without",
 		report.UnknownSteps, c.mostLines())
+	c.sayList("A job has called git, so the crate can contain the whole history and every tracked file of these "+
+		"repositories; --dry-run lists the files, and --without leaves them out",
+		report.Repositories, c.mostLines())
 	c.sayList("These packages were built from your files, so they can contain modules, data or a README that no job has read",
 		report.OwnPackages, c.mostLines())
 	c.sayList("The crate also shows the names and checksums of these files, because older jobs and reproductions "+

@@ -138,3 +138,33 @@ func TestTargetThatMakeNoLongerBuilds(t *testing.T) {
 		consort run -q make -s; sed -i 's/ b.txt//' Makefile; echo 505 >a.dat; consort run -q make -s; consort status | `+onlyStates,
 		"a.txt up to date", "b.txt left over")
 }
+
+func TestSecondModelWithAnotherStdout(t *testing.T) {
+	u := atDev(t)
+	in := enter("stdouts")
+	u.ok(in+`echo 'cat par' >m.sh; for n in a b; do echo $n >par; consort run -q m.sh >$n.dat; done
+		consort run -q cat a.dat b.dat >fig; consort status --check; consort crate --dry-run fig`,
+		"up to date: for an earlier version of par", "!Warning")
+	u.ok(in+"echo c >par; consort status | "+onlyStates, "a.dat up to date", "b.dat out of date")
+	u.ok(in+"echo >>m.sh; consort status | "+onlyStates, "a.dat out of date: m.sh has changed")
+}
+
+func TestDeletedLeftoverNeedsNoSimulation(t *testing.T) {
+	u := atDev(t)
+	u.ok(enter("fewer-logs")+`echo 'for i in $(seq $(cat n)); do cat n >s$i.txt; done' >sim.sh; echo 'cat s*.txt >tot' >tot.sh
+		for n in 3 2; do echo $n >n; consort run -q sim.sh; consort run -q tot.sh; done; rm s3.txt; consort status`,
+		"consort run tot.sh", "!run sim.sh")
+}
+
+func TestVersionStampFromGit(t *testing.T) {
+	testenv.Need(t, "make", "git")
+	u := atDev(t)
+	in := enter("stamp")
+	const commit = "git -c user.name=a -c user.email=a@example.org commit -qam "
+	u.ok(in+`git init -q; echo stamp >.gitignore; echo draft >paper.tex; echo 1 >par
+		printf 'stamp: par\n\tgit describe --always --dirty >stamp; cat par >>stamp\n' >Makefile; git add .; `+commit+`a
+		consort run -q --with .git make -s; cat stamp`, "!dirty")
+	u.ok(in+"echo more >>paper.tex; consort status --check; "+commit+"b; consort run -q --with .git make -s; consort status --check", "!Warning")
+	u.want(1, in+"consort crate stamp </dev/null", "the whole history", "confirm with --yes")
+	u.want(1, in+"echo 2 >par; consort status --check", "par has changed")
+}

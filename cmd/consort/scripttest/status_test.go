@@ -22,7 +22,7 @@ func inProject(t *testing.T, u user) *user {
 func (u *user) update(before string, words ...string) {
 	u.Helper()
 	u.ok(before+`
-		consort status; eval "$(consort status 2>&1 | sed -n 's/^  //p')"; consort status --check`, append(words, "To update")...)
+		consort status; eval "$(consort status --check 2>&1 | sed -n 's/^  //p')"; consort status --check`, append(words, "To update")...)
 }
 
 func TestStatus(t *testing.T) {

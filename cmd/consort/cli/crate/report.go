@@ -2,6 +2,7 @@ package crate
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -29,6 +30,7 @@ type ProjectReport struct {
 	OwnPackages  []string `json:"ownPackages,omitempty"`       // which can have files that the crate otherwise leaves out
 	Copies       []string `json:"copies,omitempty"`            // what is excluded, but in the crate in another place
 	Staying      []string `json:"staying,omitempty"`           // gone from their paths, so that --without may have missed them
+	Repositories []string `json:"repositories,omitempty"`      // .git directories of which the crate has files
 	UnknownSteps []string `json:"stepsOfUnknownUse,omitempty"` // each with its outputs that a later job may have read
 
 	// These are the parts of Missing, Empty and Unknown that are worth a message. UnknownSteps has the outputs of jobs.
@@ -214,6 +216,7 @@ func (e *Export) reportIncluded() {
 	sayNames(e.Notef, "Added by --with", e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isAdded }))
 	sayNames(e.Notef, "The crate includes these unread files, because make needs them to exist",
 		e.namesWhere(func(f *entry) bool { return isExtra(f) && f.isPrerequisite }))
+	e.Report.Repositories = e.repositories()
 	e.Report.Staying = e.namesWhere(mayBeMissed)
 	e.Report.OwnPackages = e.namesWhere(func(en *entry) bool {
 		return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" && (!en.Package.IsStub() || en.isAdded || e.Packages)
@@ -241,6 +244,17 @@ func (e *Export) reportIncluded() {
 			`publish it, or use "consort crate". No job is known to have read these files`,
 			e.namesWhere(func(f *entry) bool { return isExtra(f) && !f.isAdded && f.Size > 0 }))
 	}
+}
+
+// repositories returns the .git directories of which the crate has files.
+func (e *Export) repositories() []string {
+	dirs := set{}
+	for _, en := range e.chosen {
+		if above, _, isInside := strings.Cut("/"+en.Name, "/.git/"); isInside {
+			dirs[path.Join(".", above, ".git")] = true
+		}
+	}
+	return dirs.sorted()
 }
 
 // findSavedTables adds a gap for each table of a sweep that a job has got as a file. The server writes such tables on

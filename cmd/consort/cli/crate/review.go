@@ -47,7 +47,7 @@ func (r *Review) HasSecrets() bool {
 // HasDoubts reports whether the crate may publish more than its author expects.
 func (e *Export) HasDoubts(review *Review) bool {
 	r := &e.Report
-	doubts := slices.Concat(r.UnknownToShow, r.UnknownSteps, r.Named, r.Unmatched, r.OwnPackages, r.Copies, r.Staying)
+	doubts := slices.Concat(r.UnknownToShow, r.UnknownSteps, r.Named, r.Unmatched, r.OwnPackages, r.Copies, r.Staying, r.Repositories)
 	mayBeExcluded := func(leak Leak) bool { return !leak.IsSecret && !leak.IsHome() && e.Without != nil }
 	return len(doubts) > 0 || slices.ContainsFunc(review.Leaks, mayBeExcluded)
 }

@@ -127,6 +127,7 @@ func (s *Step) Finish() {
 	s.IsDelivered = true
 	s.noteUnread()
 	s.Inputs.Narrow()
+	s.dropReadsOfGit()
 	s.Inputs.Series = s.findSeries()
 	s.noteUpdates()
 
@@ -168,6 +169,13 @@ func (s *Step) Key() string {
 		}
 	}
 	return filelist.Hash([]byte(text))[:16]
+}
+
+// RepeatsWithOtherStdout reports whether two steps have the same command, apart from the file after ">".
+func (s *Step) RepeatsWithOtherStdout(other *Step) bool {
+	renamed := *s
+	renamed.Stdout = other.Stdout
+	return renamed.Key() == other.Key()
 }
 
 // HasOutputsAt reports whether the step has delivered a path without links, or a file below it.

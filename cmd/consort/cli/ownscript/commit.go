@@ -3,11 +3,14 @@ package ownscript
 import (
 	"cmp"
 	"context"
+	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/userapi"
 )
 
@@ -38,6 +41,30 @@ func (s *Script) gitState(ctx context.Context, uploaded []string) *userapi.Git {
 		return nil
 	}
 	return &userapi.Git{Commit: strings.TrimSpace(string(commit)), Modified: isModified}
+}
+
+// nameHiddenWithGit sends the tracked hidden files with the repository, or git would take them for deleted and call the
+// version dirty. The repository has their content anyway. Edited ones can have secrets, and make the version dirty too.
+func (s *Script) nameHiddenWithGit(ctx context.Context) {
+	top := project.Of(s.Origin.Here)
+	if !s.isNamed[s.Origin.Shown(filepath.Join(top, ".git"))] {
+		return
+	}
+	tracked, _ := listStaged(ctx, top) // gitState reports errors
+	hidden := slices.DeleteFunc(slices.Sorted(maps.Keys(tracked)), func(p string) bool { return !project.IsHidden(p) })
+	edited, err := listEdited(ctx, top, hidden)
+	if err != nil {
+		return
+	}
+
+	for _, below := range hidden {
+		local := filepath.Join(top, below)
+		info, err := os.Lstat(local)
+		p := s.Origin.Shown(local)
+		if err == nil && info.Mode().IsRegular() && !edited[below] && !s.isExcluded(p) {
+			s.names = append(s.names, selection.Name{Path: p, Reason: selection.With})
+		}
+	}
 }
 
 // differsFromCommit compares some paths of a repository, and the deleted files that the job would have received.

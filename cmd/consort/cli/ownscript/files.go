@@ -73,7 +73,7 @@ func (s *Script) pass(p string, why selection.Reason) {
 }
 
 // readWith names the working directory and the paths of --with.
-func (s *Script) readWith(context.Context) error {
+func (s *Script) readWith(ctx context.Context) error {
 	if !s.OnlyNamed {
 		s.names = append(s.names, selection.WorkingDir)
 	}
@@ -93,6 +93,7 @@ func (s *Script) readWith(context.Context) error {
 			}
 		}
 	}
+	s.nameHiddenWithGit(ctx)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"context"
 	"slices"
 
 	"consort/cmd/consort/cli/history"
@@ -10,10 +11,17 @@ import (
 // deleted ones.
 
 // OverlookDeleted lets all deleted outputs count as intermediate files. Call it before Report.
-func (p *Project) OverlookDeleted() {
-	p.isOverlooking = true
+func (p *Project) OverlookDeleted() { p.isOverlooking = true }
+
+// overlookDeleted still asks for a file with outdated lines, because the user was told to delete it before a new run.
+func (p *Project) overlookDeleted(ctx context.Context) {
+	if !p.isOverlooking {
+		return
+	}
 	for _, t := range p.tasks {
-		deleted := p.deletedOutputs(t)
+		deleted := slices.DeleteFunc(p.deletedOutputs(t), func(path string) bool {
+			return p.inputsOf(t.done)[path].IsUpdated && p.changedSourceOf(ctx, t.done, path) != ""
+		})
 		for _, path := range deleted {
 			p.isIntermediate[path] = true
 		}
@@ -64,8 +72,8 @@ func (p *Project) isCleared(t *task) bool {
 	if !isLatest || len(t.files) == 0 || slices.ContainsFunc(t.files, exists) {
 		return false
 	}
-	isWanted := func(path string) bool { return !slices.Contains(t.done.Inputs.Ignored, path) }
-	return p.isOverlooking || !slices.ContainsFunc(t.files, isWanted)
+	isWanted := func(path string) bool { return !t.isIgnored(path) && !(p.isOverlooking && p.isIntermediate[path]) }
+	return !slices.ContainsFunc(t.files, isWanted)
 }
 
 // deletedOutputs returns the outputs whose absence asks for a run.

@@ -209,6 +209,9 @@ func (p *Project) addInput(t *task, in input) {
 		maker = nil
 	}
 	isWanted := isProduct && maker != t && !exists(in.path) && p.restarterOf(made.Step, resolved) == nil // a deleted leftover is computed again
+	if isWanted && maker != nil && p.isLeftover(made.Step, resolved) && maker.hasSeriesOf(resolved) {
+		isWanted = false
+	}
 	if maker != nil && made.SHA256 != "" && (isWanted || !p.isLeftover(made.Step, resolved)) {
 		in.maker = maker
 		isDoubt := in.Access != script.Read

@@ -38,6 +38,7 @@ type verdict struct {
 	ofOtherModel []string          // inputs, see models.go
 	spared       []string          // outputs that no finding concerns, see spared.go
 
+	note       string // for the line of a task that is up to date
 	assumption string // under which it is up to date, see blind.go
 }
 
@@ -182,6 +183,8 @@ func (p *Project) judgeInput(ctx context.Context, t *task, in input) {
 	case in.IsOfOtherRow && p.facts.isRetracted(in.path, in.Job, in.Result, in.Content):
 		t.block(name + " is retracted, and the sweep still has a row for that file")
 	case in.IsOfOtherRow, in.isLostRow(): // see judgeRows
+	case change == history.Edited && in.path == p.parametersOf(t.done):
+		t.note = "for an earlier version of " + name
 	case change == history.Edited:
 		spared := p.notBuiltFrom(t, in.path)
 		t.outdate(state, name+" has changed")

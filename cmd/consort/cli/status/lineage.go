@@ -43,7 +43,7 @@ func (p *Project) hasChanged(ctx context.Context, s *history.Step, path string, 
 	_, isRewritten := s.Outputs[p.withoutLinks(path)]
 	made, isProduct := p.record.At(p.withoutLinks(path))
 	isRemoved := isProduct && made.SHA256 == ""
-	if isRewritten || isRemoved || p.byStep[made.Step] == p.byStep[s] {
+	if isRewritten || isRemoved || p.byStep[made.Step] == p.byStep[s] || path == p.parametersOf(s) {
 		return false
 	}
 	return p.compare(ctx, path, in) != history.Same

@@ -39,12 +39,9 @@ func (p *Project) isOtherModel(ctx context.Context, reader *history.Step, input 
 		}
 	}
 
-	now := p.inputsOf(next)
-	hasParameters := false // of two edited files, one can be data that both models share
+	parameters := p.parametersBetween(earlier, next)
 	for path, old := range p.inputsOf(earlier) {
-		isParameter := old.IsReadData() && old.Job == "" && now[path].IsReadData() && now[path].SHA256 != old.SHA256
-		if isParameter && !hasParameters {
-			hasParameters = true
+		if path == parameters {
 			continue
 		}
 		if p.hasChanged(ctx, earlier, path, old) || p.changedBehind(ctx, earlier, path, old) != "" {
@@ -52,6 +49,45 @@ func (p *Project) isOtherModel(ctx context.Context, reader *history.Step, input 
 		}
 	}
 	return true
+}
+
+// parametersBetween returns the user's data file in which two runs differ, or "". Of two such files, one can be data
+// that both models share, so neither counts.
+func (p *Project) parametersBetween(earlier, next *history.Step) (found string) {
+	now := p.inputsOf(next)
+	for path, old := range p.inputsOf(earlier) {
+		if !old.IsReadData() || old.Job != "" || !now[path].IsReadData() || now[path].SHA256 == old.SHA256 {
+			continue
+		}
+		if found != "" {
+			return ""
+		}
+		found = path
+	}
+	return found
+}
+
+// parametersOf is for "./model >a.dat", an edit, and "./model >b.dat". It returns the edited file for the first run, or "".
+func (p *Project) parametersOf(s *history.Step) string {
+	if s.Stdout == "" {
+		return ""
+	}
+	if path, isKnown := p.parameters[s]; isKnown {
+		return path
+	}
+
+	p.parameters[s] = ""
+	for _, next := range p.steps {
+		isLater := next.Started.After(s.Started) && next.IsDelivered && !next.HasFailed && p.byStep[next] != nil
+		if !isLater || next.Stdout == "" || next.Stdout == s.Stdout || !next.RepeatsWithOtherStdout(s) {
+			continue
+		}
+		p.parameters[s] = p.parametersBetween(s, next)
+		if p.parameters[s] != "" {
+			break
+		}
+	}
+	return p.parameters[s]
 }
 
 // successAfter returns the first later run of a task that has completed, or nil.

@@ -52,6 +52,12 @@ func (p *Project) findRestarters(s *history.Step) map[string]*history.Step {
 	return restarters
 }
 
+// hasSeriesOf reports whether the last run of a task has written other files of a path's series.
+func (t *task) hasSeriesOf(path string) bool {
+	series := seriesOf(path)
+	return slices.ContainsFunc(t.files, func(other string) bool { return seriesOf(other) == series })
+}
+
 // judgeSeries doubts a task that has read the files of both runs.
 func (p *Project) judgeSeries(t *task) {
 	var old []string

@@ -86,17 +86,18 @@ type Project struct {
 	printers  *history.Printers
 	downloads map[string]time.Time // by job or sweep
 
-	resolved  map[string]string                          // see withoutLinks
-	listed    map[string]map[string][]string             // history.Families by directory
-	appeared  map[string][]string                        // see newOwnFiles
-	includes  map[string][]string                        // see includesIn
-	modules   map[string]fortran.Modules                 // see modulesIn
-	restarted map[*history.Step]map[string]*history.Step // see restarterOf
-	continued map[*history.Step]map[string]*history.Step // see continuedRun
-	sources   map[*history.Step]map[string]history.Input // see sourcesOf
-	dropped   map[*history.Step]map[string]bool          // see droppedTargets
-	oldPrints map[string]*oldPrint                       // see oldPrintIn
-	changed   map[*history.Step]string                   // see changedSource
+	resolved   map[string]string                          // see withoutLinks
+	listed     map[string]map[string][]string             // history.Families by directory
+	appeared   map[string][]string                        // see newOwnFiles
+	includes   map[string][]string                        // see includesIn
+	modules    map[string]fortran.Modules                 // see modulesIn
+	restarted  map[*history.Step]map[string]*history.Step // see restarterOf
+	continued  map[*history.Step]map[string]*history.Step // see continuedRun
+	sources    map[*history.Step]map[string]history.Input // see sourcesOf
+	dropped    map[*history.Step]map[string]bool          // see droppedTargets
+	parameters map[*history.Step]string                   // see parametersOf
+	oldPrints  map[string]*oldPrint                       // see oldPrintIn
+	changed    map[*history.Step]string                   // see changedSource
 
 	isIntermediate map[string]bool   // by path without links; also what "make clean" has removed
 	stale          map[string]string // the files that a new run would use again, with the reasons
@@ -122,10 +123,11 @@ func New(record *history.Record, top, here string) *Project {
 		isIntermediate: cleaned, staleSources: map[string]bool{}, isPrinted: map[string]bool{},
 		isExplained: map[string]bool{}, isEdited: map[string]bool{}, includes: map[string][]string{},
 		modules: map[string]fortran.Modules{}, printers: record.Printers(), oldPrints: map[string]*oldPrint{},
-		sources:   map[*history.Step]map[string]history.Input{},
-		dropped:   map[*history.Step]map[string]bool{},
-		restarted: map[*history.Step]map[string]*history.Step{},
-		continued: map[*history.Step]map[string]*history.Step{},
+		sources:    map[*history.Step]map[string]history.Input{},
+		dropped:    map[*history.Step]map[string]bool{},
+		parameters: map[*history.Step]string{},
+		restarted:  map[*history.Step]map[string]*history.Step{},
+		continued:  map[*history.Step]map[string]*history.Step{},
 	}
 	all := p.collectTasks(latest)
 	for _, t := range all {
@@ -150,6 +152,7 @@ func New(record *history.Record, top, here string) *Project {
 func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, shell Shell) *Report {
 	p.disk = disk
 	p.facts = facts
+	p.overlookDeleted(ctx)
 	p.dropAbandoned()
 	for _, t := range p.tasks {
 		p.judge(ctx, t)
@@ -183,7 +186,7 @@ func (p *Project) entriesOf(t *task) (entries []Entry) {
 	case t.done != nil:
 		e := p.entry(t.done, without(p.shownFiles(t), slices.Concat(t.oldLinesApart(), t.sparedApart())), t.state, t.reason)
 		if t.state == UpToDate {
-			e.Reason = cmp.Or(e.Reason, t.assumption)
+			e.Reason = cmp.Or(e.Reason, t.assumption, t.note)
 		}
 		if t.done.AtSite != "" {
 			e.Files = append(e.Files, t.done.AtSite)
