@@ -28,7 +28,8 @@ type task struct {
 	needs    []need
 	isActive bool // it is part of the report
 
-	hasOnlyLeftovers bool // see dropAbandoned
+	vouched          map[string]history.Input // see inputsOf
+	hasOnlyLeftovers bool                     // see dropAbandoned
 
 	// See blind.go.
 	oldOutputs  []input // the task has received them, and has written them again

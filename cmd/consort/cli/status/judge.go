@@ -36,6 +36,7 @@ type verdict struct {
 
 	withOldLines map[string]string // outputs with the reasons, see appended.go
 	ofOtherModel []string          // inputs, see models.go
+	editsSeen    int               // by notBuiltFrom
 	spared       []string          // outputs that no finding concerns, see spared.go
 
 	note       string // for the line of a task that is up to date

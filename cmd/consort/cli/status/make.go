@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/history"
-	"consort/cmd/consort/cli/makefile"
 )
 
 // make decides by itself which of its files are out of date. So a successful run stands for the earlier runs of the same
@@ -65,46 +64,25 @@ func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
 	return isReceived && (f.SHA256 == out.SHA256 || f.SHA256 == out.Accepted.SHA256)
 }
 
-// droppedTargets returns the files that the goals of a command needed in an earlier run, and no longer need. make has
-// not looked at them.
-func (p *Project) droppedTargets(earlier, done *history.Step) map[string]bool {
-	if dropped, isKnown := p.dropped[earlier]; isKnown {
-		return dropped
-	}
-	needs := func(s *history.Step) map[string]bool {
-		files := makefile.Files{Texts: p.makefilesOf(s), Known: map[string]bool{}}
-		for path := range p.record.LoadInputs(earlier).Files {
-			files.Known[filepath.ToSlash(path)] = true
-		}
-		for path := range earlier.Outputs {
-			files.Known[filepath.ToSlash(path)] = true
-			files.Built = append(files.Built, filepath.ToSlash(path))
-		}
-		return files.NeededByGoals(filepath.ToSlash(s.Dir), s.Words[1:])
-	}
-
-	var dropped map[string]bool
-	if !maps.Equal(p.makefilesOf(earlier), p.makefilesOf(done)) {
-		if now := needs(done); now != nil {
-			dropped = needs(earlier)
-			maps.DeleteFunc(dropped, func(file string, _ bool) bool { return now[file] })
-		}
-	}
-	p.dropped[earlier] = dropped
-	return dropped
-}
-
 // inputsOf returns the files on which the results of a run depend. The caller must not change the map.
 func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
-	own := p.record.LoadInputs(s)
 	t := p.byStep[s]
 	if !s.IsMake() {
-		return own.Files
+		return p.record.LoadInputs(s).Files
 	}
 	if t.done != s {
 		return p.sourcesOf(s)
 	}
+	if t.vouched == nil {
+		t.vouched = p.withKeptSources(t)
+	}
+	return t.vouched
+}
 
+// withKeptSources returns the inputs of the last run of make, and those of the earlier runs whose files it has kept.
+func (p *Project) withKeptSources(t *task) map[string]history.Input {
+	s := t.done
+	own := p.record.LoadInputs(s)
 	files := map[string]history.Input{}
 	unvouched := map[string]history.Input{}
 	for _, earlier := range t.steps {
@@ -141,60 +119,6 @@ func (p *Project) inputsOf(s *history.Step) map[string]history.Input {
 		return slices.Equal(f.Writers, key) || isRewritten && p.isOnlyOfMake(f)
 	})
 	return files
-}
-
-// sourcesOf returns the inputs of a run of make, without the files of other runs of make that it has written again.
-// The targets of one makefile often share a file of flags, or a library. If the run has only updated such a file, it
-// takes over the sources of the earlier run that it has not read itself. The caller must not change the map.
-func (p *Project) sourcesOf(s *history.Step) map[string]history.Input {
-	if known := p.sources[s]; known != nil {
-		return known
-	}
-	files := map[string]history.Input{}
-	p.sources[s] = files
-
-	var updated []*history.Step
-	for path, in := range p.record.LoadInputs(s).Files {
-		out, isRewritten := s.Outputs[p.withoutLinks(path)]
-		if !isRewritten || !p.isOnlyOfMake(in) {
-			files[path] = in
-			continue
-		}
-		earlier := p.record.Origin(s, path, in)
-		if out.SHA256 != "" && earlier != nil && p.byStep[earlier] != nil {
-			updated = append(updated, earlier)
-		}
-	}
-
-	slices.SortFunc(updated, func(a, b *history.Step) int { return b.Started.Compare(a.Started) })
-	for _, earlier := range slices.Compact(updated) {
-		for path, old := range p.sourcesOf(earlier) {
-			_, isRewritten := s.Outputs[p.withoutLinks(path)]
-			if _, isRead := files[path]; !isRead && !isRewritten && old.Job == "" && exists(path) {
-				files[path] = p.lastReadByMake(earlier, path, old)
-			}
-		}
-	}
-	return files
-}
-
-// lastReadByMake returns the version of a source that the last successful make in a run's directory has read, or old.
-func (p *Project) lastReadByMake(since *history.Step, path string, old history.Input) history.Input {
-	for _, s := range p.makes {
-		if s.Dir != since.Dir || s.HasFailed || !s.Started.After(since.Started) {
-			continue
-		}
-		if f, isRead := p.record.LoadInputs(s).Files[path]; isRead {
-			old = f
-		}
-	}
-	return old
-}
-
-// isOnlyOfMake reports whether runs of make, and no other commands, have written an input.
-func (p *Project) isOnlyOfMake(in history.Input) bool {
-	isOther := func(key string) bool { return p.byKey[key] != nil && !p.byKey[key].last().IsMake() }
-	return in.Writers != nil && !slices.ContainsFunc(in.Writers, isOther)
 }
 
 // lostFiles returns the files of a run that make has kept, that are gone, and whose content lives on: another command has

@@ -12,10 +12,14 @@ import (
 // One run of make often builds several programs or figures. After an edit, those stay up to date that make will leave
 // alone. If the makefile leaves any doubt about that, the whole run is out of date.
 
+// mostWork limits the product of edits, inputs and outputs, so that a large build does not slow the report down.
+const mostWork = 1_000_000
+
 // notBuiltFrom returns those of the outputs which are spared so far, and which do not depend on an edited input.
 func (p *Project) notBuiltFrom(t *task, edited string) []string {
 	setsVariable := func(word string) bool { return strings.Contains(word, "=") }
-	if len(t.spared) == 0 || slices.ContainsFunc(t.done.Words, setsVariable) {
+	t.editsSeen++
+	if len(t.spared) == 0 || t.editsSeen*len(t.inputs)*len(t.files) > mostWork || slices.ContainsFunc(t.done.Words, setsVariable) {
 		return nil
 	}
 

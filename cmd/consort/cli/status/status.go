@@ -3,6 +3,7 @@
 //   - graph.go: the commands in the client's record, and what each needs
 //   - server.go: what only the server knows; judge.go: the states
 //   - changes.go: accepted edits and deleted intermediate files; make.go: the files that make has left alone
+//   - targets.go: files that several targets of make share, and targets that were dropped
 //   - unbuilt.go: edits that these files lack; rebuilt.go: programs that differ although their sources do not
 //   - edits.go: outputs that the user has edited; deleted.go: outputs that the user has deleted
 //   - rewrites.go: updates in place; newdata.go: files that have appeared; rows.go: rows that a sweep keeps
