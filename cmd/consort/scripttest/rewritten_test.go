@@ -168,3 +168,14 @@ func TestVersionStampFromGit(t *testing.T) {
 	u.want(1, in+"consort crate stamp </dev/null", "the whole history", "confirm with --yes")
 	u.want(1, in+"echo 2 >par; consort status --check", "par has changed")
 }
+
+func TestMakefileChoosesAnotherSource(t *testing.T) {
+	testenv.Need(t, "make", "cc")
+	u := atDev(t)
+	in := enter("problems")
+	const run = "consort run -q make -s; "
+	u.ok(in+`echo 'int ic(); int main(){return ic();}' >main.c; echo 'int ic(){return 0;}' | tee a.c >b.c
+		printf 'IC = a\nOBJ = main.o $(IC).o\nm: $(OBJ)\n\tcc -o m $(OBJ)\n$(IC).o: $(IC).c\n\tcc -c $(IC).c\n' >Makefile
+		`+run+"sed -i 's/IC = a/IC = b/' Makefile; "+run+"consort status --check", "!Warning")
+	u.ok(in+"sed -i 's/IC = b/IC = a/' Makefile; "+run, "built before your edit of Makefile")
+}

@@ -81,8 +81,12 @@ func (e *Export) announce() error {
 		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(len(e.chosen)+len(e.study.Documents()), "file"))
 
 	for _, warning := range e.study.Warnings {
-		if !e.isFailureExplained || !strings.HasSuffix(warning, study.UnfinishedMaker) {
+		switch {
+		case !strings.HasSuffix(warning, study.UnfinishedMaker):
 			e.Warnf("Warning: %s", warning)
+		case !e.isFailureExplained:
+			e.Warnf("Warning: %s. To close this gap, make these files again with a job that succeeds, and repeat the "+
+				"later steps.", warning)
 		}
 	}
 	for _, typed := range e.Report.Unmatched {

@@ -23,7 +23,12 @@ import (
 func (p *Project) lacksEdit(s *history.Step, files []string, path string) bool {
 	old := p.record.LoadInputs(s).Files[path]
 	now, isReceived := p.record.LoadInputs(p.byStep[s].done).Checked[path]
-	if len(files) == 0 || !isReceived || old.Allows(now) {
+	if !isReceived || old.Allows(now) {
+		return false
+	}
+	dropped := p.droppedTargets(s, p.byStep[s].done)
+	files = slices.DeleteFunc(slices.Clone(files), func(file string) bool { return dropped[filepath.ToSlash(file)] })
+	if len(files) == 0 {
 		return false
 	}
 
