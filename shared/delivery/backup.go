@@ -101,7 +101,7 @@ func (r *run) backupPath(p string, suffixes []string) (string, error) {
 	for i := 0; names[i] == ".."; i++ {
 		mirrored[i] = script.OutsideDir
 	}
-	if suffixes[0] == "" { // a database must not get the journals of another version
+	if suffixes[0] == "" || !r.isResumed { // a database must not get the journals of another version
 		suffixes = withJournals("")
 	}
 

@@ -110,6 +110,8 @@ type run struct {
 	fetched map[string]bool      // the files whose content is in the staging directory
 	times   map[*File]time.Time  // that the files get here
 	repeat  int                  // see backupRoot
+
+	isResumed bool // an earlier call was interrupted
 }
 
 // Run delivers the files. It can be repeated after an error or a crash. The report is also valid with an error.
@@ -195,7 +197,8 @@ func (r *run) listResult() {
 func (d *Delivery) local(p string) string { return filepath.Join(d.Dir, p) }
 
 func (r *run) begin() error {
-	if !IsGone(r.staging()) && !IsGone(r.BackupDir()) { // an interrupted delivery could not announce its backups
+	r.isResumed = !IsGone(r.staging())
+	if r.isResumed && !IsGone(r.BackupDir()) { // an interrupted delivery could not announce its backups
 		r.tell(BackedUp, r.BackupDir())
 	}
 	if r.Row == nil {
