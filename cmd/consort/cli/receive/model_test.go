@@ -169,14 +169,19 @@ func (c *comparison) compare() {
 	}
 }
 
-// isDisplaced reports whether a content belongs to a unit of which some output does not have its own path.
+// isDisplaced reports whether a content belongs to a unit of which some output does not have its own path, or has lost
+// a contest. The loser can have the content of a protected file, which then keeps the path.
 func (c *comparison) isDisplaced(content string) bool {
 	for _, j := range c.run.jobs {
 		for p, result := range j.results {
 			isElsewhere := func(other string) bool {
 				return j.results.unitOf(other) == j.results.unitOf(p) && c.now[other] != j.results[other]
 			}
-			if result == content && slices.ContainsFunc(append(j.results.paths(), journalFile), isElsewhere) {
+			hasWon := func(rival *playedJob) bool {
+				return rival.Created.After(j.Created) && rival.isWritten[p] && rival.results[p] != result
+			}
+			hasLost := j.isWritten[p] && slices.ContainsFunc(c.run.jobs, hasWon)
+			if result == content && (hasLost || slices.ContainsFunc(append(j.results.paths(), journalFile), isElsewhere)) {
 				return true
 			}
 		}
