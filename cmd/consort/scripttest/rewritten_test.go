@@ -165,7 +165,8 @@ func TestVersionStampFromGit(t *testing.T) {
 		printf 'stamp: par\n\tgit describe --always --dirty >stamp; cat par >>stamp\n' >Makefile; git add .; `+commit+`a
 		consort run -q --with .git make -s; cat stamp`, "!dirty")
 	u.ok(in+"echo more >>paper.tex; consort status --check; "+commit+"b; consort run -q --with .git make -s; consort status --check", "!Warning")
-	u.want(1, in+"consort crate stamp </dev/null", "the whole history", "confirm with --yes")
+	u.want(1, in+"consort crate stamp </dev/null", "the whole history", "confirm with --yes",
+		"another version of these left-out files: .git/index")
 	u.want(1, in+"echo 2 >par; consort status --check", "par has changed")
 }
 

@@ -125,11 +125,19 @@ func (e *Export) contents() set {
 
 // reportPrivate names files to the author, and counts them in the crate.
 func (e *Export) reportPrivate(say func(string, ...any), reason string, names []string) []string {
-	if len(names) > 0 {
-		line := study.Count(len(names), "file") + " " + reason
-		e.study.LeftOut = append(e.study.LeftOut, line)
-		say("Left out: %s: %s", line, study.WithoutKeys(project.Some(names)))
+	if len(names) == 0 {
+		return names
 	}
+	line := study.Count(len(names), "file") + " " + reason
+	e.study.LeftOut = append(e.study.LeftOut, line)
+	say("Left out: %s: %s", line, study.WithoutKeys(project.Some(names)))
+
+	included := set{}
+	for _, en := range e.chosen {
+		included[en.shown()] = true
+	}
+	twice := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !included[name] })
+	sayNames(say, "The crate has another version of these left-out files", twice)
 	return names
 }
 
