@@ -236,6 +236,8 @@ func (a *App) printStatus(r *status.Report) error {
 		if err := a.printStatusTable(r.Entries); err != nil {
 			return err
 		}
+	} else if len(r.Hints) == 0 && r.HasJobs {
+		a.notifyLine("The jobs in %s have no outputs to list.", r.Project)
 	} else if len(r.Hints) == 0 {
 		a.notifyLine("This machine has no record of outputs in %s. If you have moved or restored the project, add "+
 			"--moved-from with its old path.", r.Project)

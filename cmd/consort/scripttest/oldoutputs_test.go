@@ -37,6 +37,11 @@ func TestDeletedTrial(t *testing.T) {
 	u.ok(in+"consort run -q cp par kept; consort status --check --ignore t", "!t/a")
 }
 
+func TestJobsThatOnlyPrint(t *testing.T) {
+	u := atDev(t)
+	u.ok(enter("printing")+"echo 1 >p; consort run -q cat p | tee t; consort status", "have no outputs", "!--moved-from")
+}
+
 func TestDeletedSideOutput(t *testing.T) {
 	u := atDev(t)
 	in := enter("side")

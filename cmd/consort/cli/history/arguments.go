@@ -49,6 +49,7 @@ func (s *Step) Named() map[string]bool {
 func (r *Record) KeepNew(s, previous *Step) {
 	in, earlier := s.Inputs, r.LoadInputs(previous)
 	in.Ignored = earlier.Ignored
+	in.Trusted = earlier.Trusted
 	named := s.Named()
 	isSearched := map[string]bool{}
 	for path, f := range earlier.Files {

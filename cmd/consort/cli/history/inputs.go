@@ -31,7 +31,8 @@ type Inputs struct {
 	HasVersions bool `json:"hasVersions,omitempty"`
 
 	Unsent  []string `json:"unsent,omitempty"`  // new data that was not uploaded
-	Ignored []string `json:"ignored,omitempty"` // by "consort status --ignore"
+	Ignored []string `json:"ignored,omitempty"` // new or missing files, by "consort status --ignore"
+	Trusted []string `json:"trusted,omitempty"` // caches that no edit affects, by the same option
 	// Lacking has the files that the previous run has read, and that this run has not received, each with the value of
 	// --with that adds it. The paths have slashes, and are relative to Step.Dir.
 	Lacking map[string]string `json:"lacking,omitempty"`

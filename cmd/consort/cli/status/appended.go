@@ -28,7 +28,7 @@ func (p *Project) changedSourceOf(ctx context.Context, s *history.Step, output s
 		if changed := p.changedSource(ctx, s); changed != "" {
 			return changed
 		}
-		if p.byStep[s].isIgnored(output) {
+		if p.byStep[s].trusts(output) {
 			break
 		}
 		s = p.continuedRun(s, output)
@@ -55,7 +55,7 @@ func (p *Project) continuedRun(s *history.Step, output string) *history.Step {
 // judgeAppended looks at the lines that a task's own command, or a later one, has left in an earlier round. The lines of
 // the steps before it follow their tasks, see inheritLines.
 func (p *Project) judgeAppended(ctx context.Context, t *task, in input) {
-	if in.maker != nil && !t.hasRepeated(in) || t.isIgnored(in.path) {
+	if in.maker != nil && !t.hasRepeated(in) || t.trusts(in.path) {
 		return
 	}
 	path := p.withoutLinks(in.path)

@@ -13,8 +13,8 @@ import (
 // OverlookDeleted lets all deleted outputs count as intermediate files. Call it before Report.
 func (p *Project) OverlookDeleted() { p.isOverlooking = true }
 
-// overlookDeleted still asks for a file with outdated lines, because the user was told to delete it before a new run.
-func (p *Project) overlookDeleted(ctx context.Context) {
+// findOverlooked still asks for a file with outdated lines, because the user was told to delete it before a new run.
+func (p *Project) findOverlooked(ctx context.Context) {
 	if !p.isOverlooking {
 		return
 	}

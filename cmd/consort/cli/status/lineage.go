@@ -89,21 +89,7 @@ func (p *Project) judgeLineage(ctx context.Context, t *task) {
 
 // isTrusted reports whether the user has said that a command's own earlier output stays valid, as a cache can.
 func (p *Project) isTrusted(s *history.Step, path string, in history.Input) bool {
-	return slices.Contains(in.Writers, s.Key()) && p.byStep[s].isIgnored(path)
-}
-
-func (t *task) isIgnored(path string) bool {
-	return t.done != nil && t.done.Inputs != nil && slices.Contains(t.done.Inputs.Ignored, path)
-}
-
-// ownEarlierOutputs returns the inputs that earlier runs of a task's command, or of a later one, have written.
-func (t *task) ownEarlierOutputs() (paths []string) {
-	for _, in := range slices.Concat(t.inputs, t.usedUp) {
-		if slices.Contains(in.Writers, t.done.Key()) {
-			paths = append(paths, in.path)
-		}
-	}
-	return paths
+	return slices.Contains(in.Writers, s.Key()) && p.byStep[s].trusts(path)
 }
 
 func (t *task) hasWritten(path string) bool {
@@ -112,7 +98,7 @@ func (t *task) hasWritten(path string) bool {
 
 // judgeKept looks at a file that a task has taken from an earlier run, and reports whether the user must delete it.
 func (p *Project) judgeKept(ctx context.Context, t *task, path string, origin *history.Step) bool {
-	if isEmpty(path) || t.isIgnored(path) {
+	if isEmpty(path) || t.trusts(path) {
 		return false
 	}
 	source := p.changedSourceOf(ctx, origin, path)

@@ -350,33 +350,3 @@ func (t *task) isDeleted(path string) bool {
 	isWritten := slices.ContainsFunc(t.needs, func(n need) bool { return history.IsWithin(n.path, path) })
 	return !isWritten && !exists(path) && !strings.ContainsAny(path, "*?[{")
 }
-
-// Ignore dismisses the new data, the lacking files and the missing files of rows at or below a path without links. It
-// returns the steps to save.
-func (p *Project) Ignore(path string) (steps []*history.Step) {
-	for _, t := range p.tasks {
-		files := slices.Concat(t.guessed, t.newRows, p.deletedOutputs(t), t.ownEarlierOutputs())
-		for _, in := range t.inputs {
-			if in.isLostRow() {
-				files = append(files, in.path)
-			}
-		}
-
-		if t.done != nil && t.done.Inputs != nil {
-			files = append(files, p.findMentioned(t.done)...)
-			for name := range t.done.Inputs.Lacking {
-				if file := t.done.Local(name); history.IsWithin(p.withoutLinks(file), path) {
-					delete(t.done.Inputs.Lacking, name)
-					files = append(files, file)
-				}
-			}
-		}
-
-		files = slices.DeleteFunc(files, func(file string) bool { return !history.IsWithin(p.withoutLinks(file), path) })
-		if len(files) > 0 {
-			t.done.Inputs.Ignored = append(t.done.Inputs.Ignored, files...)
-			steps = append(steps, t.done)
-		}
-	}
-	return steps
-}

@@ -59,6 +59,7 @@ type Report struct {
 	Commands []string `json:"commands"`
 	Warnings []string `json:"warnings"`
 	Hints    []string `json:"hints"` // guesses, which change no state
+	HasJobs  bool     `json:"-"`     // also forgotten ones, and those without outputs
 }
 
 // Entry is a job or a sweep with its files.
@@ -153,7 +154,7 @@ func New(record *history.Record, top, here string) *Project {
 func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, shell Shell) *Report {
 	p.disk = disk
 	p.facts = facts
-	p.overlookDeleted(ctx)
+	p.findOverlooked(ctx)
 	p.dropAbandoned()
 	for _, t := range p.tasks {
 		p.judge(ctx, t)
@@ -162,6 +163,7 @@ func (p *Project) Report(ctx context.Context, disk *history.Disk, facts Facts, s
 	p.warnOfStaleFiles()
 
 	r := &Report{Project: p.top, Entries: []Entry{}, Commands: p.commands(shell), Hints: p.hints(shell)}
+	r.HasJobs = latestRun(p.record, p.top) != nil
 	for _, t := range p.tasks {
 		p.inheritAssumptions(t)
 		r.Entries = append(r.Entries, p.entriesOf(t)...)
