@@ -210,7 +210,7 @@ func (c *comparison) expect(said told) {
 			for _, p := range pathsOf(c.old.below(unit), c.now.below(unit), jobs[0].version.received.below(unit)) {
 				c.run.disturbed[path.Join(c.into, unit, p)] = true
 			}
-		case c.run.isArray && c.keepsChangedStore(said):
+		case c.run.isArray && (c.keepsChangedStore(said) || c.lacksWholeStore(jobs, said)):
 		case c.run.isArray:
 			c.expectStore(jobs, said)
 		default:
@@ -277,7 +277,8 @@ func (c *comparison) expectFile(p string, jobs []*playedJob) {
 	full := path.Join(c.into, p)
 	f, exists := c.before[full]
 	info, err := os.Stat(filepath.Join(c.dir, full))
-	isProtected := f.isReadOnly || c.old.blocks(p) || err == nil && info.IsDir()
+	isBlocked := c.old.blocks(p) && c.now.blocks(p) // the job may have removed what was in the way
+	isProtected := f.isReadOnly || isBlocked || err == nil && info.IsDir()
 	isEdited := exists && f == c.edits[full] && f != c.run.newest.atStart[full]
 
 	// The first delivery of a row may replace anything. Another job's file may count as an edit.
@@ -332,6 +333,18 @@ func (c *comparison) expectDataset(dir string, j *playedJob) {
 func (c *comparison) keepsChangedStore(said told) bool {
 	isChanged := slices.ContainsFunc(storePaths, func(p string) bool { return c.run.disturbed[path.Join(c.into, p)] })
 	return isChanged && c.into == c.run.dir && slices.Contains(said.kept, filepath.Join(c.dir, c.into, zarrStore))
+}
+
+// lacksWholeStore reports whether the delivery has rightly said that no task has returned any file of the merged store.
+func (c *comparison) lacksWholeStore(jobs []*playedJob, said told) bool {
+	for _, j := range jobs {
+		for p, content := range j.results {
+			if path.Dir(p) == zarrStore && (j.isWritten[p] || content == c.run.newest.received[p]) {
+				return false
+			}
+		}
+	}
+	return len(said.lacking) > 0
 }
 
 // expectStore merges the store of an array. jobs are the tasks that have returned it.
