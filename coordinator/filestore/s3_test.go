@@ -31,7 +31,8 @@ func TestObjectStoreIsAway(t *testing.T) {
 		w.settle(f)
 		w.bucket.Stop()
 		w.eventually("the status names the node", func() bool {
-			return strings.Contains(strings.Join(w.nodes[0].Cluster().Problems, "\n"), w.id(0)+" cannot use the object store")
+			status := w.nodes[0].Cluster()
+			return strings.Contains(strings.Join(status.Problems, "\n"), status.Nodes[0].Address+" cannot use the object store")
 		})
 		w.stop(0)
 		w.start(0)
