@@ -1,13 +1,12 @@
 package history
 
 import (
-	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
-	"consort/shared/filelist"
 	"consort/shared/script"
 )
 
@@ -63,13 +62,12 @@ func (r *Record) Printers() *Printers {
 // Of returns the runs whose whole standard output is in a file. Of several runs with one text, the last one counts. What
 // went into a pipe is searched only in a file that was last written during such a run, as with "tee -a".
 func (p *Printers) Of(path string) []*Step {
-	const mostBytes = 64 << 20
 	candidates := p.byTable[path]
 	if len(candidates)+len(p.piped) == 0 {
 		return nil
 	}
 	info, err := os.Stat(path)
-	if err != nil || info.Size() > mostBytes {
+	if err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
 
@@ -87,38 +85,12 @@ func (p *Printers) Of(path string) []*Step {
 	if len(candidates) == 0 {
 		return nil
 	}
-	text, _ := os.ReadFile(path) // an unreadable file has no lines
-	return findPrints(text, candidates)
-}
-
-// findPrints looks for the text of each step where the step has left it, and at the start of each line.
-func findPrints(text []byte, steps []*Step) (found []*Step) {
-	lastWith := map[string]*Step{} // by Print.SHA256
-	sizes := map[string][]int64{}  // by Print.FirstLine
-	for _, s := range steps {
-		lastWith[s.Printed.SHA256] = s
-		if !slices.Contains(sizes[s.Printed.FirstLine], s.Printed.Size) {
-			sizes[s.Printed.FirstLine] = append(sizes[s.Printed.FirstLine], s.Printed.Size)
-		}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil // an unreadable file has no lines
 	}
-	isFound := map[*Step]bool{}
-	look := func(start, size int64) {
-		if start >= 0 && start+size <= int64(len(text)) {
-			isFound[lastWith[filelist.Hash(text[start:start+size])]] = true
-		}
-	}
-
-	for _, s := range steps {
-		look(s.Printed.End-s.Printed.Size, s.Printed.Size)
-	}
-	start := int64(0)
-	for line := range bytes.Lines(text) {
-		for _, size := range sizes[filelist.Hash(bytes.TrimSuffix(line, []byte("\n")))] {
-			look(start, size)
-		}
-		start += int64(len(line))
-	}
-	return slices.DeleteFunc(slices.Clone(steps), func(s *Step) bool { return !isFound[s] })
+	defer file.Close()
+	return findPrints(io.NewSectionReader(file, 0, info.Size()), candidates)
 }
 
 // sparePrinters takes the runs out of a set whose results are still in a table.
