@@ -54,6 +54,11 @@ func (s *Service) leaveToSlurm(v *state.View, f *follower) error {
 	if !f.ForSlurm || f.Epoch > 0 || len(f.spec.Inputs) > 0 || f.ReuseLater || f.hasNewSources() {
 		return nil
 	}
+	if f.Sweep != "" {
+		if sweep, err := v.Sweep(f.Sweep); !sweep.GetSlurmArray() { // it may have left Slurm while the row waited
+			return ignoreNotFound(err)
+		}
+	}
 	d, err := s.cfg.Definitions.OfJob(f.Definition, f.DefinitionVersion)
 	if err != nil {
 		return err

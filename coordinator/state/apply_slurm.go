@@ -31,9 +31,10 @@ func (s *Sweep) outdateArray() {
 	}
 }
 
-// followSweep gives a row that joins the queue the present ForSlurm of its sweep.
+// followSweep gives a row that joins the queue the present ForSlurm of its sweep. A row whose dependencies are left to
+// Slurm keeps ForSlurm, because nothing else would make it wait.
 func (t *tx) followSweep(j *Job) {
-	if j.Sweep != "" && j.ForSlurm {
+	if j.Sweep != "" && j.ForSlurm && j.LeftToSlurm == nil {
 		j.ForSlurm = t.sweep(j.Sweep).GetSlurmArray()
 	}
 }
@@ -45,7 +46,6 @@ func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
 		s.limit(nil)
 		t.saveSweep(s)
 	}
-	t.followSweep(j)
 
 	if j.LeftToSlurm != nil && phase(j) == uws.Queued {
 		spec := t.spec(j.Id)
@@ -53,6 +53,7 @@ func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
 		j.Waiting = true
 		j.Awaits = awaitedSources(spec.Inputs, spec.After)
 	}
+	t.followSweep(j)
 }
 
 // restoreOrderOfRows takes the saved job of a refused array out of its row, if the sweep has a limit. The tasks come back

@@ -71,3 +71,47 @@ func TestReturnedJobWaitsAgain(t *testing.T) {
 		t.Errorf("the open attempts are %v, want none", open)
 	}
 }
+
+// A site sees the dependencies of a job only if the job has ForSlurm.
+func TestRowKeepsDependencyWhenArrayEnds(t *testing.T) {
+	id := "s" + strings.Repeat("0", 26)
+	source, row := createJob(1), createJob(2)
+	row.Row = &command.RowOfSweep{Name: "1"}
+	row.After = &command.After{All: []*command.After_Condition{{Any: []*command.Dependency{{Kind: "afterok", Source: source.Id}}}}}
+
+	for _, situation := range []string{"before the hand-over", "and the site holds the row", "and the site returns the row"} {
+		t.Run(situation, func(t *testing.T) {
+			w := newTestStore(t).setUp()
+			w.ok(&command.FeatureLevel{Level: command.LevelFifthRelease})
+			w.ok(source)
+			w.ok(&command.SaveSweep{
+				Id: id, Owner: row.Owner, Name: "scan", Generation: 1, Rows: 1, SlurmArray: true,
+				Plan:       &command.File{Sha256: strings.Repeat("a", 64), Size: 1},
+				Definition: row.Definition, Version: row.Version, Digest: row.Digest,
+			})
+			w.ok(&command.StartRows{Id: id, Revision: 1, Jobs: []*command.CreateJob{row}})
+			handOver := &command.ResolveJob{Id: row.Id, ReadVersion: w.phase(row.Id, "QUEUED").Version, ReadUs: 1, LeftToSlurm: row.After}
+
+			phase := "QUEUED"
+			if situation == "before the hand-over" {
+				w.ok(&command.ChangeSweep{Id: id, NoSlurmArray: "it is too large"})
+				w.ok(handOver)
+			} else {
+				w.ok(handOver)
+				w.ok(grant(2, 1))
+				isHeld := situation == "and the site holds the row"
+				w.ok(&command.ReturnLease{Job: row.Id, Epoch: 1, Site: w.phase(row.Id, phase).Site, ArrayRefused: true, Hold: isHeld})
+				if isHeld {
+					phase = "HELD"
+				}
+			}
+
+			j := w.phase(row.Id, phase)
+			waitsHere := j.Waiting && !j.ForSlurm
+			waitsInSlurm := j.ForSlurm && j.LeftToSlurm != nil
+			if !waitsHere && !waitsInSlurm {
+				t.Errorf("the row is %v, want it to wait for its source, either here or in Slurm", j)
+			}
+		})
+	}
+}
