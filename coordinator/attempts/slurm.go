@@ -7,6 +7,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
+	"consort/shared/setting"
 	"consort/shared/siteapi"
 )
 
@@ -76,8 +77,8 @@ func hasNewOrders(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
 	return false
 }
 
-// outdatedDependents returns the waiting jobs that Slurm might start too early: those that depend on an array whose rows
-// have got new jobs, and all that depend on these jobs in turn.
+// outdatedDependents returns the waiting jobs that Slurm might start too early: those that depend on an array that is no
+// longer the one in Slurm, and all that depend on these jobs in turn.
 func (s *Service) outdatedDependents(open []state.OpenAttempt) (map[string]bool, error) {
 	open = slices.DeleteFunc(slices.Clone(open), func(a state.OpenAttempt) bool { return a.LeftToSlurm == nil })
 	outdated := map[string]bool{} // also has the sweeps of these jobs
@@ -86,13 +87,12 @@ func (s *Service) outdatedDependents(open []state.OpenAttempt) (map[string]bool,
 	}
 
 	err := s.cfg.State.View(func(v *state.View) error {
-		changes := map[string]uint64{}
+		arrays := map[string]*state.Sweep{}
 		isOutdated := func(d *command.Dependency) bool {
-			if _, isRead := changes[d.Array]; !isRead && d.Array != "" {
-				array, _ := v.Sweep(d.Array) // a deleted one counts as changed
-				changes[d.Array] = array.GetArrayChanges()
+			if _, isRead := arrays[d.Array]; !isRead && d.Array != "" {
+				arrays[d.Array], _ = v.Sweep(d.Array) // an unreadable one counts as deleted
 			}
-			return outdated[d.Source] || changes[d.Array] != d.ArrayChanges
+			return outdated[d.Source] || d.Array != "" && differsFromSlurm(arrays[d.Array], d)
 		}
 		for hasGrown := true; hasGrown; {
 			hasGrown = false
@@ -105,4 +105,15 @@ func (s *Service) outdatedDependents(open []state.OpenAttempt) (map[string]bool,
 		return nil
 	})
 	return outdated, err
+}
+
+// differsFromSlurm reports whether Slurm's array may satisfy a dependency that the sweep does not satisfy. A task that
+// was held, or that has ended before the submit, is missing from Slurm's array.
+func differsFromSlurm(array *state.Sweep, d *command.Dependency) bool {
+	if !array.IsVisible() || array.ArrayChanges != d.ArrayChanges {
+		return true
+	}
+	c := array.Counts
+	mayLackTask := c.GetHeld() > 0 || d.Kind == setting.AfterOK && c.GetFailed()+c.GetAborted() > 0
+	return d.Source == d.Array && mayLackTask
 }

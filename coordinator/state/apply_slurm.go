@@ -34,8 +34,14 @@ func (s *Sweep) outdateArray() {
 // followSweep gives a row that joins the queue the present ForSlurm of its sweep. A row whose dependencies are left to
 // Slurm keeps ForSlurm, because nothing else would make it wait.
 func (t *tx) followSweep(j *Job) {
-	if j.Sweep != "" && j.ForSlurm && j.LeftToSlurm == nil {
-		j.ForSlurm = t.sweep(j.Sweep).GetSlurmArray()
+	if j.Sweep == "" || !j.ForSlurm || j.LeftToSlurm != nil {
+		return
+	}
+	s := t.sweep(j.Sweep)
+	j.ForSlurm = s.GetSlurmArray()
+	if j.ForSlurm && j.Epoch > 0 && !j.Waiting && phase(j) == uws.Queued { // the task will be in another array
+		s.outdateArray()
+		t.saveSweep(s)
 	}
 }
 
