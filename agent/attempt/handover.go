@@ -57,7 +57,7 @@ func (a *Attempt) noteArrayID() error {
 func (a *Attempt) giveBack(ctx context.Context, why error) error {
 	a.mu.Lock()
 	a.returnReason = why.Error()
-	a.isArrayRefused = errors.Is(why, batch.ErrNoArray)
+	a.isArrayRefused = errors.Is(why, batch.ErrNoArray) || errors.Is(why, batch.ErrCannotWait) && a.followsSameTask()
 	a.beginRecall()
 	a.mu.Unlock()
 	return wake.Await(ctx, nil)
