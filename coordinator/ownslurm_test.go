@@ -26,7 +26,7 @@ resources.tasks = { default = 5000, max = 5000 }
 parameter = [{ name = "task", type = "string", required = false }]
 output = [{ name = "files", file = "**", main = true, multiplicity = "*" }]
 retry = { max = 0, on = [] }
-run = { command = ["/bin/sh", "job.sh"] }
+run = { command = ["/bin/sh", "job.sh"], environment = { SLURM_ARRAY_JOB_ID = "1" } }
 
 [script]
 key = %q

@@ -79,7 +79,14 @@ func (s *Service) leaveToSlurm(v *state.View, f *follower) error {
 				return ignoreNotFound(err)
 			}
 			own := &command.Dependency{Kind: d.Kind, Source: source}
-			if array, err := v.Sweep(d.Source); err == nil {
+			sweep := d.Source
+			if j, err := v.Job(source); err == nil { // a task can also be named by its job id
+				sweep = j.Sweep
+			}
+			if array, err := v.Sweep(sweep); err == nil {
+				if !array.SlurmArray {
+					return nil
+				}
 				own.Array = array.Id
 				own.ArrayChanges = array.ArrayChanges
 			}

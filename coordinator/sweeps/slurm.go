@@ -55,7 +55,7 @@ func (s *Service) whyNoArray(p auth.Principal, n *saving) string {
 	case slices.ContainsFunc(n.plan.Rows, isNoTask) || len(n.plan.countSourceRows()) > 0:
 		return "its rows are no plain task numbers"
 	case s.followsRowsInConsort(n.plan):
-		return "each task waits for a row of a sweep that is no Slurm array"
+		return "each task waits for a row of a sweep that is not one array in Slurm"
 	}
 	return ""
 }
@@ -67,7 +67,7 @@ func (s *Service) followsRowsInConsort(p *plan) (found bool) {
 			for _, d := range setting.ParseAfter(text) {
 				if d.Kind == setting.AfterSameRow {
 					target, _ := v.Sweep(d.Target)
-					found = found || !target.GetSlurmArray()
+					found = found || !target.GetSlurmArray() || mayHaveSeveralArrays(target)
 				}
 			}
 		}
@@ -76,20 +76,27 @@ func (s *Service) followsRowsInConsort(p *plan) (found bool) {
 	return found
 }
 
+// mayHaveSeveralArrays is true during a retry. With aftercorr, each task would then wait for all of these arrays.
+func mayHaveSeveralArrays(s *state.Sweep) bool {
+	return !s.HasEnded() && (s.ArrayChanges > 0 || s.Counts.GetHeld() > 0)
+}
+
 // checkArrayFits ends a Slurm array that would never be whole, because its own rows may fill their owner's limit.
 func (f *feeder) checkArrayFits(ctx context.Context, r *state.Sweep) error {
 	if !r.SlurmArray {
 		return nil
 	}
-	_, room := f.roomOf(r.Owner)
+	limit, room := f.roomOf(r.Owner)
 	if room > 0 {
 		return nil
 	}
 	isStuck := false
 	err := f.cfg.State.View(func(v *state.View) error {
 		leased, isWhole := v.RowsAtSites(r)
-		isStuck = r.WithoutJob() > 0 || leased > 0 && !isWhole && room < 0
-		return nil
+		used, err := v.Usage(r.Owner)
+		isFull := room < 0 || used.GetJobs() >= limit && used.GetWaiting() > 0 // a small limit has no reserve
+		isStuck = r.WithoutJob() > 0 || leased > 0 && !isWhole && isFull
+		return err
 	})
 	if err != nil || !isStuck {
 		return err
