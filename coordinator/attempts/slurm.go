@@ -7,7 +7,6 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
-	"consort/shared/setting"
 	"consort/shared/siteapi"
 )
 
@@ -90,9 +89,10 @@ func (s *Service) outdatedDependents(open []state.OpenAttempt) (map[string]bool,
 		arrays := map[string]*state.Sweep{}
 		isOutdated := func(d *command.Dependency) bool {
 			if _, isRead := arrays[d.Array]; !isRead && d.Array != "" {
-				arrays[d.Array], _ = v.Sweep(d.Array) // an unreadable one counts as deleted
+				arrays[d.Array], _ = v.Sweep(d.Array)
 			}
-			return outdated[d.Source] || d.Array != "" && differsFromSlurm(arrays[d.Array], d)
+			array := arrays[d.Array] // if it is deleted, Slurm knows best how its tasks have ended
+			return outdated[d.Source] || array.IsVisible() && array.ArrayChanges != d.ArrayChanges
 		}
 		for hasGrown := true; hasGrown; {
 			hasGrown = false
@@ -105,15 +105,4 @@ func (s *Service) outdatedDependents(open []state.OpenAttempt) (map[string]bool,
 		return nil
 	})
 	return outdated, err
-}
-
-// differsFromSlurm reports whether Slurm's array may satisfy a dependency that the sweep does not satisfy. A task that
-// was held, or that has ended before the submit, is missing from Slurm's array.
-func differsFromSlurm(array *state.Sweep, d *command.Dependency) bool {
-	if !array.IsVisible() || array.ArrayChanges != d.ArrayChanges {
-		return true
-	}
-	c := array.Counts
-	mayLackTask := c.GetHeld() > 0 || d.Kind == setting.AfterOK && c.GetFailed()+c.GetAborted() > 0
-	return d.Source == d.Array && mayLackTask
 }

@@ -13,26 +13,28 @@ import (
 	"consort/coordinator/state"
 )
 
-// The job 3 waits in Slurm for an array with the jobs 1 and 2. Then something happens to job 2 before the submit.
+// The job 3 waits in Slurm for an array with the jobs 1 and 2. Then something happens to job 2.
 func TestTaskLeavesArray(t *testing.T) {
 	id := func(n int) string { return fmt.Sprintf("j%026d", n) }
 	sweep, digest := "s"+strings.Repeat("0", 26), strings.Repeat("d", 64)
 	failure := &command.FailAttempt{Job: id(2), Epoch: 1, Site: "obs", Class: "user", Message: "no room"}
+	failureInSlurm := proto.CloneOf(failure)
+	failureInSlurm.Facts = &command.Facts{BatchId: "7_2"}
 	reset := &command.ResetRows{Id: sweep, Revision: 1, Rows: []*command.ResetRows_Row{{Index: 1, Job: id(2)}}}
 
 	for _, c := range []struct {
-		name, kind, source string
-		event              proto.Message
-		isRecalled         bool
+		name, kind string
+		event      proto.Message
+		isRecalled bool
 	}{
-		{"retried", "afterok", sweep, reset, true},
-		{"failed", "afterok", sweep, failure, true},
-		{"aborted", "afterok", sweep, &command.AbortJob{Id: id(2)}, true},
-		{"held", "afterany", sweep, &command.ReturnLease{Job: id(2), Epoch: 1, Site: "obs", Hold: true}, true},
-		{"returned", "afterany", sweep, &command.ReturnLease{Job: id(2), Epoch: 1, Site: "obs"}, true},
-		{"deleted", "afterany", sweep, &command.ChangeSweep{Id: sweep, Delete: true}, true},
-		{"failed, and any end will do", "afterany", sweep, failure, false},
-		{"failed, but another task is awaited", "afterok", id(1), failure, false},
+		{"retried", "afterok", reset, true},
+		{"failed", "afterok", failure, true},
+		{"failed, which is awaited", "afternotok", failure, true},
+		{"aborted", "afterok", &command.AbortJob{Id: id(2)}, true},
+		{"held", "afterany", &command.ReturnLease{Job: id(2), Epoch: 1, Site: "obs", Hold: true}, true},
+		{"returned", "afterany", &command.ReturnLease{Job: id(2), Epoch: 1, Site: "obs"}, true},
+		{"failed in Slurm", "afterok", failureInSlurm, false},
+		{"deleted", "afterok", &command.ChangeSweep{Id: sweep, Delete: true}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			store, ok := storeWithSite(t, digest)
@@ -54,7 +56,7 @@ func TestTaskLeavesArray(t *testing.T) {
 
 			last := job(3, nil)
 			last.ForSlurm = true
-			last.After = &command.After{All: []*command.After_Condition{{Any: []*command.Dependency{{Kind: c.kind, Source: c.source}}}}}
+			last.After = &command.After{All: []*command.After_Condition{{Any: []*command.Dependency{{Kind: c.kind, Source: sweep}}}}}
 			ok(last)
 			last.After.All[0].Any[0].Array = sweep
 			ok(&command.ResolveJob{Id: id(3), ReadVersion: 1, ReadUs: 1, LeftToSlurm: last.After})

@@ -88,6 +88,9 @@ func (t *tx) updateRow(before, after *Job) {
 	if r.Phase != had && r.Phase == string(uws.Error) {
 		s.countFailure(after)
 	}
+	if s.SlurmArray && t.isMissingInArray(before, after) {
+		s.outdateArray()
+	}
 	t.saveSweep(s)
 }
 

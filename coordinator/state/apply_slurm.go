@@ -31,6 +31,19 @@ func (s *Sweep) outdateArray() {
 	}
 }
 
+// isMissingInArray reports whether a task has left the queue without Slurm's knowledge. Slurm would then take the other
+// tasks for the whole array.
+func (t *tx) isMissingInArray(before, after *Job) bool {
+	if before == nil || before.Epoch == 0 || phase(before) != uws.Queued {
+		return false
+	}
+	if !isFinal(after) || HasCompleted(after) {
+		return phase(after) == uws.Held
+	}
+	a := new(Attempt)
+	return t.get(keyAttempt(after.Id, after.Epoch), a) && a.Facts.GetBatchId() == ""
+}
+
 // followSweep gives a row that joins the queue the present ForSlurm of its sweep. A row whose dependencies are left to
 // Slurm keeps ForSlurm, because nothing else would make it wait.
 func (t *tx) followSweep(j *Job) {

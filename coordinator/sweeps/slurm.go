@@ -78,7 +78,7 @@ func (s *Service) followsRowsInConsort(p *plan) (found bool) {
 
 // mayHaveSeveralArrays is true during a retry. With aftercorr, each task would then wait for all of these arrays.
 func mayHaveSeveralArrays(s *state.Sweep) bool {
-	return !s.HasEnded() && (s.ArrayChanges > 0 || s.Counts.GetHeld() > 0)
+	return !s.HasEnded() && s.ArrayChanges > 0
 }
 
 // checkArrayFits ends a Slurm array that would never be whole, because its own rows may fill their owner's limit.
@@ -93,16 +93,23 @@ func (f *feeder) checkArrayFits(ctx context.Context, r *state.Sweep) error {
 	isStuck := false
 	err := f.cfg.State.View(func(v *state.View) error {
 		leased, isWhole := v.RowsAtSites(r)
-		used, err := v.Usage(r.Owner)
-		isFull := room < 0 || used.GetJobs() >= limit && used.GetWaiting() > 0 // a small limit has no reserve
-		isStuck = r.WithoutJob() > 0 || leased > 0 && !isWhole && isFull
-		return err
+		isStuck = r.WithoutJob() > 0 || leased > 0 && !isWhole && (room < 0 || limit < 10 && hasWaitingRow(v, r))
+		return nil
 	})
 	if err != nil || !isStuck {
 		return err
 	}
 	_, err = f.do(ctx, &command.ChangeSweep{Id: r.Id, NoSlurmArray: overJobLimit})
 	return cmp.Or(err, command.ErrChanged)
+}
+
+// hasWaitingRow is for a limit below 10, where roomOf keeps no reserve, so that the room is never negative.
+func hasWaitingRow(v *state.View, r *state.Sweep) bool {
+	rows, _ := v.SweepRows(r.Id) // the next round reads them again
+	return slices.ContainsFunc(rows, func(row *state.SweepRow) bool {
+		j, _ := v.Job(row.Job)
+		return j.GetWaiting()
+	})
 }
 
 // notesOnRetry says what follows if some tasks of an array run again. Users of Slurm expect neither of the two things.
