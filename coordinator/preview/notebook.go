@@ -7,9 +7,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/extension"
-	markdownhtml "github.com/yuin/goldmark/renderer/html"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	markdownhtml "github.com/yuin/goldmark/v2/renderer/html"
 
 	"consort/shared/lazyregexp"
 	"consort/shared/markdown"
@@ -30,9 +30,11 @@ const maxColoured = 32 << 10
 // markdownMemory is the memory for each byte of a cell of text.
 const markdownMemory = 300
 
-// cellMarkdown keeps HTML, as Jupyter does. The frame makes that safe.
-var cellMarkdown = goldmark.New(
-	goldmark.WithExtensions(extension.GFM), goldmark.WithRendererOptions(markdownhtml.WithUnsafe()))
+var cellParser = parser.New(parser.WithExtensions(extension.NewGFMParser()))
+
+// cellRenderer keeps HTML, as Jupyter does. The frame makes that safe.
+var cellRenderer = markdownhtml.New(
+	markdownhtml.WithExtensions(extension.NewGFMHTMLRenderer()), markdownhtml.WithUnsafe())
 
 // notebookWriter writes the cells of a notebook as HTML.
 type notebookWriter struct {
@@ -216,14 +218,14 @@ func (w *notebookWriter) writeMarkdown(source string, attachments map[string]not
 		formulas[key], _ = formulaHTML(found)
 		return key
 	}))
-	document := markdown.Parse(cellMarkdown, marked)
+	document := markdown.Parse(cellParser, marked)
 	if document == nil {
 		w.writePlain("", source)
 		return
 	}
 
 	var converted strings.Builder
-	_ = cellMarkdown.Renderer().Render(&converted, marked, document) // writing to memory cannot fail
+	_ = cellRenderer.Render(&converted, marked, document) // writing to memory cannot fail
 	size := 0
 	w.WriteString(placeholder.ReplaceAllStringFunc(converted.String(), func(found string) string {
 		name, isAttachment := strings.CutPrefix(strings.Trim(found, `"`), "attachment:")

@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync"
 
-	"github.com/hashicorp/golang-lru/simplelru"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
 const (
@@ -18,7 +18,7 @@ type cache struct {
 	making chan struct{} // limits the memory for parsing
 
 	mu      sync.Mutex
-	entries *simplelru.LRU
+	entries *simplelru.LRU[string, cached]
 	bytes   int
 }
 
@@ -29,7 +29,7 @@ type cached struct {
 
 func newCache() *cache {
 	c := &cache{making: make(chan struct{}, 2)}
-	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(_, e any) { c.bytes -= e.(cached).bytes }) // the size is valid
+	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(_ string, e cached) { c.bytes -= e.bytes }) // the size is valid
 	return c
 }
 
@@ -55,7 +55,7 @@ func (c *cache) get(key string) any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e, ok := c.entries.Get(key); ok {
-		return e.(cached).value
+		return e.value
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func TestYAML(t *testing.T) {
 		"":                                   "line 1: must be of type object, not null",
 		start + "  name: b\n":                "line 4: name: this key already appears in line 3",
 		start + "  index: 1\n index: 2\n":    "line 5: not valid YAML: did not find expected key",
-		start + "seed: [1,\n  2\n":           "line 5: not valid YAML: did not find expected ',' or ']'",
+		start + "seed: [1,\n  2\n":           "line 5: not valid YAML: did not find expected ',' or ']' for the bracket in line 4",
 		start + "seed: *nothing\nmode: on\n": "line 4: not valid YAML: unknown anchor 'nothing' referenced",
 		start + "---\na: 1\n":                "line 4: not valid YAML: a second YAML document begins here; the file must have only one",
 		"seed:\n\ta: 1\n": "line 2: not valid YAML: found character that cannot start any token; " +

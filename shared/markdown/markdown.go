@@ -4,34 +4,55 @@ package markdown
 
 import (
 	"html"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/parser"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	markdownhtml "github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
+	"github.com/yuin/goldmark/v2/util"
 
 	"consort/shared/lazyregexp"
 )
 
-// The content security policy of pages forbids the style attributes with which goldmark would align cells.
-var converter = goldmark.New(
-	goldmark.WithParser(parser.NewParser(
-		parser.WithBlockParsers(without(parser.DefaultBlockParsers(), parser.NewHTMLBlockParser())...),
-		parser.WithInlineParsers(without(parser.DefaultInlineParsers(), parser.NewRawHTMLParser())...),
-		parser.WithParagraphTransformers(parser.DefaultParagraphTransformers()...),
-	)),
-	goldmark.WithExtensions(
-		extension.Linkify, extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
+// withoutHTML has the parsers and priorities of CommonMark, except for the two that find HTML.
+var withoutHTML = parser.New(
+	parser.WithDefaultParsers(false),
+	parser.WithBlockParsers(
+		util.Prioritized(parser.NewSetextHeadingParser(), 100),
+		util.Prioritized(parser.NewThematicBreakParser(), 200),
+		util.Prioritized(parser.NewListParser(), 300),
+		util.Prioritized(parser.NewListItemParser(), 400),
+		util.Prioritized(parser.NewCodeBlockParser(), 500),
+		util.Prioritized(parser.NewATXHeadingParser(), 600),
+		util.Prioritized(parser.NewFencedCodeBlockParser(), 700),
+		util.Prioritized(parser.NewBlockquoteParser(), 800),
+		util.Prioritized(parser.NewParagraphParser(), 1000),
 	),
+	parser.WithInlineParsers(
+		util.Prioritized(parser.NewCodeSpanParser(), 100),
+		util.Prioritized(parser.NewLinkParser(), 200),
+		util.Prioritized(parser.NewAutoLinkParser(), 300),
+		util.Prioritized(parser.NewEmphasisParser(), 500),
+	),
+	parser.WithParagraphTransformers(util.Prioritized(parser.LinkReferenceParagraphTransformer, 100)),
+	parser.WithExtensions(extension.NewLinkifyParser(), extension.NewTableParser()),
 )
 
-func without(parsers []util.PrioritizedValue, unwanted any) []util.PrioritizedValue {
-	return slices.DeleteFunc(parsers, func(p util.PrioritizedValue) bool { return p.Value == unwanted })
+var renderer = markdownhtml.New(WithTables())
+
+// WithTables lets a renderer write tables for pages. Their content security policy forbids the style attributes with
+// which goldmark would align cells.
+func WithTables() markdownhtml.Option {
+	alignment := extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)
+	return markdownhtml.WithExtensions(extension.NewTableHTMLRenderer(alignment))
+}
+
+// Text returns a node that shows a string as it is.
+func Text(s string) *ast.Text {
+	return ast.NewText(text.NewSingleLineValue(s, text.IdentityDecoder))
 }
 
 // tooNested finds many marks of quotes and lists at the start of a line.
@@ -79,14 +100,14 @@ func HTML(description string) string {
 		return html.EscapeString(description)
 	}
 	source := []byte(description)
-	document := Parse(converter, source)
+	document := Parse(withoutHTML, source)
 	if document == nil {
 		return html.EscapeString(description)
 	}
 	adapt(document, source)
 
 	var out strings.Builder
-	_ = converter.Renderer().Render(&out, source, document) // writing to memory cannot fail
+	_ = renderer.Render(&out, source, document) // writing to memory cannot fail
 	if document.ChildCount() == 1 && document.FirstChild().Kind() == ast.KindParagraph {
 		return strings.TrimSuffix(strings.TrimPrefix(out.String(), "<p>"), "</p>\n")
 	}
@@ -94,12 +115,12 @@ func HTML(description string) string {
 }
 
 // Parse returns the tree of a text, or nil if the tree or its HTML would be far larger than the text.
-func Parse(dialect goldmark.Markdown, source []byte) ast.Node {
+func Parse(dialect parser.Parser, source []byte) ast.Node {
 	if tableCells(string(source)) > 2*len(source) {
 		return nil
 	}
-	document := dialect.Parser().Parse(text.NewReader(source))
-	if linkBytes(document) > len(source)+maxRepeated {
+	document := dialect.Parse(source)
+	if linkBytes(document, source) > len(source)+maxRepeated {
 		return nil
 	}
 	return document
@@ -122,15 +143,15 @@ func tableCells(source string) (cells int) {
 	return cells
 }
 
-func linkBytes(node ast.Node) (size int) {
+func linkBytes(node ast.Node, source []byte) (size int) {
 	switch n := node.(type) {
 	case *ast.Link:
-		size = len(n.Destination) + len(n.Title)
+		size = len(n.Destination.Bytes(source)) + len(n.Title.Bytes(source))
 	case *ast.Image:
-		size = len(n.Destination) + len(n.Title)
+		size = len(n.Destination.Bytes(source)) + len(n.Title.Bytes(source))
 	}
 	for child := node.FirstChild(); child != nil; child = child.NextSibling() {
-		size += linkBytes(child)
+		size += linkBytes(child, source)
 	}
 	return size
 }
@@ -146,40 +167,39 @@ func adapt(parent ast.Node, source []byte) {
 		case *ast.Heading:
 			n.Level = 2
 		case *ast.Image:
-			node = replaceByLink(n, n.Destination)
+			node = replaceByLink(n, n.Destination.Value(source))
 		case *ast.Link:
-			node = replaceByLink(n, n.Destination)
+			node = replaceByLink(n, n.Destination.Value(source))
 		case *ast.AutoLink:
-			if n.AutoLinkType == ast.AutoLinkURL && !webAddress.Match(n.URL(source)) {
-				node = ast.NewString([]byte("<" + string(n.Label(source)) + ">"))
-				parent.ReplaceChild(parent, n, node)
+			if !webAddress.MatchString(n.Destination.Value(source)) {
+				node = Text("<" + n.Label.Value(source) + ">")
+				parent.ReplaceChild(n, node)
 			}
 		}
 	}
 }
 
 // replaceByLink returns the last node that replaces old. Any other target than the web stays text: "flux[0](t)".
-func replaceByLink(old ast.Node, target []byte) ast.Node {
+func replaceByLink(old ast.Node, target string) ast.Node {
 	parent := old.Parent()
-	if !webAddress.Match(target) {
-		parent.InsertBefore(parent, old, ast.NewString([]byte("[")))
+	if !webAddress.MatchString(target) {
+		parent.InsertBefore(old, Text("["))
 		for old.HasChildren() {
-			parent.InsertBefore(parent, old, old.FirstChild())
+			parent.InsertBefore(old, old.FirstChild())
 		}
-		end := ast.NewString([]byte("](" + string(target) + ")"))
-		parent.ReplaceChild(parent, old, end)
+		end := Text("](" + target + ")")
+		parent.ReplaceChild(old, end)
 		return end
 	}
 
-	link := ast.NewLink()
-	link.Destination = target
+	link := ast.NewLink(text.NewSingleLineValue(target, text.IdentityDecoder))
 	for old.HasChildren() {
-		link.AppendChild(link, old.FirstChild())
+		link.AppendChild(old.FirstChild())
 	}
 	if !link.HasChildren() {
-		link.AppendChild(link, ast.NewString(target))
+		link.AppendChild(Text(target))
 	}
-	parent.ReplaceChild(parent, old, link)
+	parent.ReplaceChild(old, link)
 	return link
 }
 
@@ -196,7 +216,7 @@ func Plain(description string) string {
 // Title returns the text of a heading such as "# The *Crab*" as a notebook shows it, without pictures and HTML.
 func Title(line string) string {
 	var out strings.Builder
-	_ = goldmark.Convert([]byte(line), &out) // writing to memory cannot fail
+	_ = renderer.RenderStringSource(&out, line, parser.New().ParseStringSource(line)) // writing to memory cannot fail
 	return textOf(out.String())
 }
 

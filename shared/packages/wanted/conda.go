@@ -7,13 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 	"consort/shared/usertext"
+	"consort/shared/yamlerror"
 )
 
 var (
@@ -89,7 +90,8 @@ func (r *reader) readEnvironment(file, text string) {
 	var doc yaml.Node
 	err := fmt.Errorf("the file is larger than %s", config.Size(maxYAML))
 	if len(text) <= maxYAML {
-		err = yaml.Unmarshal([]byte(text), &doc)
+		source := []byte(text)
+		err = yamlerror.Explain(source, yaml.Unmarshal(source, &doc))
 	}
 	if err != nil || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
 		r.refuse(place{file: file}, "this is not a conda environment file: %.200s", cmp.Or(err, errors.New("it has no keys, such as "+

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
@@ -18,6 +18,7 @@ import (
 	"consort/shared/packages/wanted"
 	"consort/shared/rocrate"
 	"consort/shared/study"
+	"consort/shared/yamlerror"
 )
 
 // Find returns the nearest CITATION.cff in dir or above it, up to top, or "". The case of the name does not matter.
@@ -108,13 +109,9 @@ func readWork(file string) (*work, error) {
 	}
 
 	var document yaml.Node
-	text := wanted.Text(data)
-	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
-		first, _, _ := strings.Cut(text, "\n")
-		if !strings.Contains(err.Error(), "line ") && yaml.Unmarshal([]byte(first), &document) != nil {
-			return nil, fmt.Errorf("line 1: %w", err) // the parser numbers only the later lines
-		}
-		return nil, err
+	text := []byte(wanted.Text(data))
+	if err := yaml.Unmarshal(text, &document); err != nil {
+		return nil, yamlerror.Explain(text, err)
 	}
 	if len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
 		return nil, errors.New("line 1: the file must be YAML with keys such as title and authors")

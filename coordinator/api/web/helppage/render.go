@@ -4,18 +4,22 @@ import (
 	"errors"
 	"html"
 	"html/template"
+	"io"
 	"net/url"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer"
+	markdownhtml "github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 
 	"consort/shared/lazyregexp"
+	"consort/shared/markdown"
 )
 
 // helpPage is a page of the manual, ready to show.
@@ -35,41 +39,36 @@ type heading struct {
 // A page with fewer headings needs no table of contents. With more, the table has only the main sections.
 const minContents, maxContents = 4, 40
 
-func newMarkdown() goldmark.Markdown {
-	// The content security policy forbids the style attributes with which goldmark would align cells.
-	return goldmark.New(goldmark.WithExtensions(
-		extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
-	))
+func parse(source []byte) ast.Node {
+	return parser.New(parser.WithExtensions(extension.NewTableParser())).Parse(source)
 }
 
 // render converts a file of the manual. index is the path of /help, and server the public address of the server.
 func render(source []byte, file, index, server string) (*helpPage, error) {
-	markdown := newMarkdown()
-	document := markdown.Parser().Parse(text.NewReader(source))
+	document := parse(source)
 
 	headings := nameHeadings(document, source)
 	if len(headings) == 0 || headings[0].Level != 1 {
 		return nil, errors.New("the page has no title")
 	}
 	title := findAll[*ast.Heading](document)[0]
-	title.Parent().RemoveChild(title.Parent(), title)
+	title.Parent().RemoveChild(title)
 
 	for _, link := range findAll[*ast.Link](document) {
-		resolveLink(link, file, index)
+		resolveLink(link, source, file, index)
 	}
 	for _, image := range findAll[*ast.Image](document) {
-		image.Destination = []byte(index + "/" + path.Join(path.Dir(file), string(image.Destination)))
+		address := index + "/" + path.Join(path.Dir(file), image.Destination.Value(source))
+		image.Destination = text.NewSingleLineValue(address, text.IdentityDecoder)
 	}
 	for _, block := range findAll[*ast.HTMLBlock](document) {
-		if block.HTMLBlockType == ast.HTMLBlockType2 { // a comment, with instructions for tests
-			block.Parent().RemoveChild(block.Parent(), block)
+		if block.HTMLBlockKind == ast.HTMLBlockKind2 { // a comment, with instructions for tests
+			block.Parent().RemoveChild(block)
 		}
 	}
 
-	keepAnchors(document, source)
-
 	var out strings.Builder
-	if err := markdown.Renderer().Render(&out, source, document); err != nil {
+	if err := newRenderer().Render(&out, source, document); err != nil {
 		return nil, err
 	}
 	body := out.String()
@@ -90,17 +89,24 @@ func render(source []byte, file, index, server string) (*helpPage, error) {
 // anchorLines matches the empty anchors that keep the addresses of renamed or moved sections working.
 var anchorLines = lazyregexp.New(`^(<a id="[\w-]+"></a>\s*)+$`)
 
-// keepAnchors lets paragraphs that contain only such anchors through. goldmark omits all other HTML.
-func keepAnchors(document ast.Node, source []byte) {
-	for _, paragraph := range findAll[*ast.Paragraph](document) {
-		lines := paragraph.Lines().Value(source)
-		if !anchorLines.MatchString(string(lines)) {
-			continue
-		}
-		raw := ast.NewString(lines)
-		raw.SetCode(true)
-		paragraph.Parent().ReplaceChild(paragraph.Parent(), paragraph, raw)
-	}
+// newRenderer returns a renderer that lets paragraphs with only such anchors through, and omits all other HTML.
+func newRenderer() markdownhtml.Renderer {
+	return markdownhtml.New(markdown.WithTables(), markdownhtml.WithNodeRendererDecorator(ast.KindParagraph, keepAnchors))
+}
+
+func keepAnchors(usual markdownhtml.NodeRenderer) markdownhtml.NodeRenderer {
+	return markdownhtml.NodeRendererFunc(
+		func(w io.Writer, source []byte, node ast.Node, entering bool, rc renderer.Context) (ast.WalkStatus, error) {
+			lines := text.NewLines(node.(*ast.Paragraph).Source()).Str(source)
+			if !anchorLines.MatchString(lines) {
+				return usual.Render(w, source, node, entering, rc)
+			}
+			if !entering {
+				return ast.WalkContinue, nil
+			}
+			_, err := io.WriteString(w, lines)
+			return ast.WalkSkipChildren, err
+		})
 }
 
 var codeBlock = lazyregexp.New(`(?s)<pre>.*?</pre>`)
@@ -135,11 +141,7 @@ var notInID = lazyregexp.New(`[^\p{L}\p{N}_-]`)
 func nameHeadings(document ast.Node, source []byte) (headings []heading) {
 	seen := map[string]int{}
 	for _, node := range findAll[*ast.Heading](document) {
-		h := heading{Level: node.Level}
-		for _, part := range findAll[*ast.Text](node) {
-			h.Text += string(part.Value(source))
-		}
-
+		h := heading{Level: node.Level, Text: plainText(node, source)}
 		name := notInID.ReplaceAllString(strings.ReplaceAll(strings.ToLower(h.Text), " ", "-"), "")
 		h.ID = name
 		if n := seen[name]; n > 0 {
@@ -147,7 +149,7 @@ func nameHeadings(document ast.Node, source []byte) (headings []heading) {
 		}
 		seen[name]++
 
-		node.SetAttributeString("id", []byte(h.ID))
+		node.SetAttribute("id", text.NewMultiLineValue(h.ID, text.IdentityDecoder))
 		headings = append(headings, h)
 	}
 	return headings
@@ -167,8 +169,8 @@ func contents(headings []heading) (listed []heading) {
 
 // resolveLink points a link between files at /help. The server has no files outside of the manual, so a link to such a
 // file becomes text with the file's path.
-func resolveLink(link *ast.Link, file, index string) {
-	to, err := url.Parse(string(link.Destination))
+func resolveLink(link *ast.Link, source []byte, file, index string) {
+	to, err := url.Parse(link.Destination.Value(source))
 	if err != nil || to.IsAbs() || to.Path == "" {
 		return
 	}
@@ -177,13 +179,13 @@ func resolveLink(link *ast.Link, file, index string) {
 	if !inManual {
 		parent := link.Parent()
 		for link.HasChildren() {
-			parent.InsertBefore(parent, link, link.FirstChild())
+			parent.InsertBefore(link, link.FirstChild())
 		}
-		parent.ReplaceChild(parent, link, ast.NewString([]byte(" ("+target+" in the source of Consort)")))
+		parent.ReplaceChild(link, markdown.Text(" ("+target+" in the source of Consort)"))
 		return
 	}
 
-	link.Destination = []byte(addressOf(index, target, to.Fragment))
+	link.Destination = text.NewSingleLineValue(addressOf(index, target, to.Fragment), text.IdentityDecoder)
 }
 
 // addressOf returns the address of a file of the manual. The anchor can be empty.

@@ -6,9 +6,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
-	tables "github.com/yuin/goldmark/extension/ast"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	tables "github.com/yuin/goldmark/v2/extension/ast"
 )
 
 // manualPage is a page as the search sees it.
@@ -64,13 +63,13 @@ func readTopics() map[string][]string {
 }
 
 func (p *manualPage) readSections(source []byte) {
-	document := newMarkdown().Parser().Parse(text.NewReader(source))
+	document := parse(source)
 	headings := nameHeadings(document, source)
 	current := &section{page: p}
 	p.sections = []*section{current}
 
 	for _, node := range findAll[ast.Node](document) {
-		switch node.(type) {
+		switch node := node.(type) {
 		case *ast.Heading:
 			h := headings[0]
 			if headings = headings[1:]; h.Level == 1 {
@@ -79,12 +78,12 @@ func (p *manualPage) readSections(source []byte) {
 			}
 			current = &section{page: p, heading: h.Text, anchor: h.ID}
 			p.sections = append(p.sections, current)
-		case *ast.Paragraph, *ast.TextBlock, *tables.TableRow:
+		case *ast.Paragraph, *tables.TableRow:
 			if passage := plainText(node, source); passage != "" { // a line of anchors has no text
 				current.passages = append(current.passages, passage)
 			}
-		case *ast.FencedCodeBlock, *ast.CodeBlock:
-			current.passages = append(current.passages, oneLine(string(node.Lines().Value(source))))
+		case *ast.CodeBlock:
+			current.passages = append(current.passages, oneLine(node.Value.Str(source)))
 		}
 	}
 }
@@ -95,9 +94,11 @@ func plainText(parent ast.Node, source []byte) string {
 	for _, node := range findAll[ast.Node](parent) {
 		switch node := node.(type) {
 		case *ast.Text:
-			if b.Write(node.Value(source)); node.SoftLineBreak() {
+			if b.WriteString(node.Value.Value(source)); node.SoftLineBreak() {
 				b.WriteByte(' ')
 			}
+		case *ast.CodeSpan:
+			b.WriteString(node.Value.Value(source))
 		case *tables.TableCell:
 			if b.Len() > 0 && node.HasChildren() {
 				b.WriteString(" · ")

@@ -19,7 +19,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"consort/shared/config"
 	"consort/shared/packages/wanted"
