@@ -119,7 +119,7 @@ func (u *user) checkConda(dir string) {
 		testenv.Skip(u, "needs a conda environment with pyerfa: name its folder in CONSORT_CONDA_PREFIX")
 	}
 	u.provideSky(policy.Software{Conda: prefix, Path: []string{dir + "/bin"}})
-	u.wantReport(u.run("sky"), 0, "sky 2.2 at "+dir+"/bin/sky", prefix+"/lib/python3.12/site-packages/erfa/")
+	u.wantReport(u.run("sky"), 0, "sky 2.2 at "+dir+"/bin/sky", prefix+"/lib/python3.15/site-packages/erfa/")
 }
 
 func (u *user) checkContainer(dir string) {
