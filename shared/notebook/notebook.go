@@ -5,6 +5,8 @@ package notebook
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"strings"
@@ -57,12 +59,19 @@ func (o *Output) UnmarshalJSON(data []byte) error {
 	return unmarshalObject(data, (*fields)(o))
 }
 
+// unmarshal is json.Unmarshal, except that it stops at the first value of a wrong type. Memory relies on that.
+func unmarshal(data []byte, into any) error {
+	return jsonv2.Unmarshal(data, into, stopEarly)
+}
+
+var stopEarly = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+
 // unmarshalObject ends the reading at any other value. Else each would take the memory of an object.
 func unmarshalObject(data []byte, into any) error {
 	if data[0] != '{' {
 		return errors.New("a cell or an output is not an object")
 	}
-	return json.Unmarshal(data, into)
+	return unmarshal(data, into)
 }
 
 // Forms has one value in several forms, by media type.
@@ -76,8 +85,8 @@ func (t *Text) UnmarshalJSON(data []byte) error {
 	var lines []string
 	switch {
 	case data[0] == '"':
-		return json.Unmarshal(data, (*string)(t))
-	case data[0] == '[' && json.Unmarshal(data, &lines) == nil:
+		return unmarshal(data, (*string)(t))
+	case data[0] == '[' && unmarshal(data, &lines) == nil:
 		*t = Text(strings.Join(lines, ""))
 	}
 	return nil
@@ -108,13 +117,23 @@ func Parse(data []byte) (*Notebook, error) {
 		data = []byte(usertext.Decode(data))
 	}
 	n := new(Notebook)
-	if err := json.Unmarshal(data, n); err != nil {
-		return nil, fmt.Errorf("this is not a Jupyter notebook: %w", err)
+	if err := unmarshal(data, n); err != nil {
+		return nil, notNotebook(err)
 	}
 	if n.Format != 4 {
 		return nil, errors.New("this is not a Jupyter notebook in format 4; open it in Jupyter, and save it again")
 	}
 	return n, nil
+}
+
+func notNotebook(err error) error {
+	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return fmt.Errorf("this is not a Jupyter notebook: the file is not valid JSON near byte %d", e.ByteOffset)
+	}
+	if e, ok := errors.AsType[*jsonv2.SemanticError](err); ok && e.JSONPointer != "" {
+		return fmt.Errorf("this is not a Jupyter notebook: the value at %.200s has the wrong type", e.JSONPointer)
+	}
+	return errors.New("this is not a Jupyter notebook: the file is not a JSON object")
 }
 
 // Language returns the language of the code in lower case. It is Python if the notebook names none.

@@ -21,3 +21,16 @@ func FuzzParse(f *testing.F) {
 		})
 	})
 }
+
+func TestParseErrors(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"cells": [`:                           "not valid JSON near byte 11",
+		`[]`:                                    "not a JSON object",
+		`{"cells": [{}, 1]}`:                    "the value at /cells/1 has the wrong type",
+		`{"cells": [{"execution_count": "x"}]}`: "the value at /cells/0/execution_count has the wrong type",
+	} {
+		if _, err := Parse([]byte(text)); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
