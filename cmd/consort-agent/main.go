@@ -86,6 +86,7 @@ The next start collects their results.`,
 
 		PersistentPreRunE: flagvalue.ExpandHome,
 	}
+	flagvalue.ShowPlainSwitches(cmd)
 	cmd.SetVersionTemplate("consort-agent {{.Version}}\n")
 	cmd.AddCommand(enrolCommand(), doctorCommand(), allowCommand(), softwareCommand(), runCommand(), serviceCommand(),
 		statusCommand(), packagesCommand(), drainCommand(), resumeCommand(), moveCommand(), personalCommand(), versionCommand())

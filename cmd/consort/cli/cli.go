@@ -102,6 +102,7 @@ func (a *App) Root() *cobra.Command {
 	addGroup(root, GroupServe, "Run a server:", a.clusterCommand(), a.announcementCommand(), opus)
 	root.AddCommand(a.versionCommand(), a.pythonCommand())
 	addHelpEnd(root)
+	flagvalue.ShowPlainSwitches(root)
 	return root
 }
 
