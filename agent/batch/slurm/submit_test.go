@@ -76,7 +76,7 @@ func TestAnswersOfScripts(t *testing.T) {
 		"echo 'Submitted batch job 7'; exit 1":                          "7",
 		"echo Maintenance on Friday; echo 'Name a project' >&2; exit 1": "refused the job: sbatch: Name a project",
 		"echo Connect; echo 'allocation failure: No' >&2; exit 1":       "refused the job: sbatch: allocation failure: No",
-		"echo 7 >&2; exit 1":                                            "refused the job: sbatch: 7",
+		"echo 7 >&2; exit 1": "refused the job: sbatch: 7",
 		`printf '\033[31mName a project\033[0m\n'; exit 1`:              "refused the job: sbatch: Name a project",
 		"echo 'sbatch: error: Batch job submission failed: Denied' >&2": "refused the job: sbatch: Batch job",
 	} {
