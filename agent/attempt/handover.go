@@ -70,17 +70,42 @@ var errNeverSatisfied = errors.New("Slurm says that a dependency can never be sa
 func (a *Attempt) endVainWait(ctx context.Context) error {
 	r := a.record()
 	forSlurm := a.job.Lease.ForSlurm
-	isOwnDependency := forSlurm == nil || forSlurm.After == nil && r.Slurm != nil && r.Slurm.Script.HasDependency
+	isOwnDependency := forSlurm == nil || forSlurm.After == nil && r.Slurm != nil && r.Slurm.Script.Dependency != ""
 	if !isOwnDependency && r.Recall == recallNone {
 		return a.giveBack(ctx, errNeverSatisfied)
 	}
 
-	if r.EndedByAgent == nil {
-		failure := job.Failf(definition.ClassUser, "%v (DependencyNeverSatisfied), so the job was cancelled", errNeverSatisfied)
+	return a.cancelWaiting(job.Failf(definition.ClassUser, "%v (DependencyNeverSatisfied), so the job was cancelled",
+		errNeverSatisfied))
+}
+
+// leaveBeforeTarget takes a job script out of Slurm's queue, because a job that it waits for leaves the queue.
+func (a *Attempt) leaveBeforeTarget(cutOff batch.CutOff) error {
+	if cutOff.MustReturn {
+		a.Recall()
+		return nil
+	}
+	return a.cancelWaiting(job.Failf(definition.ClassUser, "the job was cancelled, because --dependency names Slurm's job "+
+		"%s, which Consort had to take out of the queue and will submit under a new id; submit this job again with the "+
+		"id that consort sbatch prints without --slurm-id", cutOff.ID))
+}
+
+func (a *Attempt) cancelWaiting(failure *job.Failure) error {
+	if a.record().EndedByAgent == nil {
 		if err := a.save(a.stage(), a.rt.Journal.Put, func(r *record) { r.EndedByAgent = failure }); err != nil {
 			return err
 		}
 	}
 	a.batchJob().Cancel()
 	return nil
+}
+
+// wasHeld reports whether the next attempt of a returned job script must be submitted on hold.
+func (a *Attempt) wasHeld() bool {
+	if followed := a.followedJob(); followed != nil {
+		if wasHeld, isKnown := followed.WasHeld(); isKnown {
+			return wasHeld
+		}
+	}
+	return a.job.Lease.WasHeld
 }

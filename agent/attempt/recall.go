@@ -188,6 +188,7 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 	if a.record().MoveReason != "" {
 		request = siteapi.ReturnRequest{Reason: a.record().MoveReason, Moved: true}
 	}
+	request.WasHeld = a.wasHeld()
 	_, err := a.rt.Client.Return(ctx, a.Ref(), request)
 	failpoint.Here("agent-recall-after-return") // also if a poll has brought the result first, and has ended ctx
 	if err != nil {

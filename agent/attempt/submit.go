@@ -82,6 +82,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	if errors.Is(err, batch.ErrNoArray) || errors.Is(err, batch.ErrCannotWait) {
 		return a.giveBack(ctx, err)
 	}
+	if failed, ok := errors.AsType[*batch.DependencyError](err); ok {
+		return job.Failf(definition.ClassUser, "%v", failed)
+	}
 	if a.rt.Submitted != nil && a.record().HasSiteOptions() {
 		asked := a.job.Lease
 		asked.RunLimitSeconds = int64(a.onDisk().RunLimit().Seconds())

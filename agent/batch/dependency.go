@@ -18,6 +18,13 @@ import (
 // errEarly means that a target is about to be submitted or to be listed.
 var errEarly = errors.New("a dependency is not in Slurm yet")
 
+// DependencyError is in an ErrRejected for a job script whose own dependency has failed before the submit.
+type DependencyError struct{ Condition, Why string }
+
+func (e *DependencyError) Error() string {
+	return "the dependency " + e.Condition + " cannot be satisfied: " + e.Why
+}
+
 // completedTime is how long the success of a script is remembered for the jobs that are on their way to wait for it.
 const completedTime = 10 * time.Minute
 

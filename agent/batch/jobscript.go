@@ -19,7 +19,7 @@ type JobScript struct {
 	Sweep    string `json:"sweep,omitempty"` // of which the job is a row
 	Task     string `json:"task,omitempty"`  // its number, if the rows are submitted as one array
 
-	HasDependency bool `json:"dependency,omitempty"` // its own options have one
+	Dependency string `json:"ownDependency,omitempty"` // in its own options, so with Slurm's ids
 
 	SubmitDir  string   `json:"-"`
 	Header     []string `json:"-"` // lines such as "#SBATCH --ntasks=2"

@@ -74,6 +74,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		} else {
 			wake.Up(t.recordWanted)
 		}
+		t.cutOffFollowers()
 		t.updateAll()
 
 		if cancels.isDue() { // after the query, which finds the ids of jobs whose submit had no answer
@@ -247,6 +248,9 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	if e.isScript && e.status.WaitsInVain && e.started == nil {
 		e.waitsInVain = true
 	}
+	if e.isScript && e.status.State.waits() && !e.cancelSent {
+		e.wasHeld = new(e.status.State == Held && !j.tracker.isPaused(j.spec.JobScript.Sweep))
+	}
 	if e.isScript && e.status.State == Stuck { // its owner sees the reason, and can correct the job
 		e.status.State = Queued
 	}
@@ -287,6 +291,7 @@ func (j *Job) noteLive(listed []Status, real int) {
 		if s.State == Ended || isPackName(s.Name) && !j.mustEndRunner(s) {
 			continue
 		}
+		s.IsScript = e.isScript
 		j.live = append(j.live, s.Ref)
 
 		isSurplus := isOver || e.started.hasID() || e.mustEnd()

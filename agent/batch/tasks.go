@@ -42,9 +42,8 @@ type taskArray struct {
 	Sweep   string            `json:"sweep"`
 	Members map[string]member `json:"members"` // by task
 
-	// Only watchHandOvers uses these.
-	obeyed  siteapi.ArrayOrder
-	retryAt time.Time // after an error of Steer
+	obeyed  siteapi.ArrayOrder // only watchHandOvers changes it, and holds the tracker's mu then
+	retryAt time.Time          // after an error of Steer; only watchHandOvers uses it
 
 	// The tracker's mu guards these; see removeEndedArrays.
 	checkedAt time.Time         // when its tasks were last looked for
@@ -146,9 +145,24 @@ func linkOrCopy(from, to string) error {
 
 func (t *Tracker) noteObeyed(name string, a *taskArray, order siteapi.ArrayOrder) error {
 	order.IsWhole = false
+	t.mu.Lock()
 	a.obeyed = order
+	t.mu.Unlock()
 	data, _ := json.Marshal(order) // it has only numbers
 	return os.WriteFile(t.arrayFile(name, orderFile), data, 0o600)
+}
+
+// isPaused reports whether the agent itself holds the arrays of a sweep. The caller holds mu.
+func (t *Tracker) isPaused(sweep string) bool {
+	if t.handed.orders[sweep].Paused {
+		return true
+	}
+	for _, a := range t.handed.arrays {
+		if a.Sweep == sweep && a.obeyed.Paused {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *Tracker) forgetTasks(name string) {

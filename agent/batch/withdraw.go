@@ -10,7 +10,8 @@ const (
 )
 
 // Withdraw is Cancel for a job whose start BlockStart has prevented. Another site may be waiting for the job, so its
-// end is confirmed without waiting for the next regular query of the queue.
+// end is confirmed without waiting for the next regular query of the queue. For a job script, a query also comes
+// before the cancel, for WasHeld.
 func (j *Job) Withdraw() {
 	t := j.tracker
 	t.mu.Lock()
@@ -26,11 +27,20 @@ func (j *Job) Withdraw() {
 
 	t.mu.Lock()
 	j.evidence.withdrawn = true
+	j.needsLastLook = j.evidence.isScript
 	j.evidence.neverLeft = isOnlyHere && !isTaken
 	j.earlyQueries = maxEarlyQueries
 	j.update()
 	t.mu.Unlock()
 	j.Cancel()
+}
+
+// WasHeld reports whether a person held a withdrawn job script. isKnown is false if the queue never listed it as waiting.
+func (j *Job) WasHeld() (wasHeld, isKnown bool) {
+	j.tracker.mu.Lock()
+	defer j.tracker.mu.Unlock()
+	held := j.evidence.wasHeld
+	return held != nil && *held, held != nil
 }
 
 // noteInterruption notes that the caller of Submit has stopped waiting.
@@ -46,11 +56,15 @@ func (j *Job) needsEarlyQuery() bool {
 	e := &j.evidence
 	isInDoubt := e.cancelled && !e.cancelSent && j.ref.ID != "" && len(j.live) == 0 && !j.isPacked()
 	isAwaited := isInDoubt || e.withdrawn || j.awaitsFinalEnd()
-	return j.earlyQueries > 0 && isAwaited && !j.verdict.Record.Ended && !j.submitting && !j.needsCancel()
+	return j.earlyQueries > 0 && isAwaited && !j.verdict.Record.Ended && !j.submitting && !j.needsCancel() &&
+		!j.awaitsFollowers()
 }
 
 // needsCancel reports whether the next cancel command is to include the job. The caller holds mu.
 func (j *Job) needsCancel() bool {
+	if j.needsLastLook || j.awaitsFollowers() {
+		return false
+	}
 	return j.evidence.mustEnd() && !j.verdict.Record.Ended && len(j.live) > 0 && !time.Now().Before(j.cancelAt)
 }
 
@@ -59,10 +73,14 @@ func (t *Tracker) claimEarlyQuery() (isNeeded bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, j := range t.jobs {
-		if j.needsEarlyQuery() {
-			j.earlyQueries--
-			isNeeded = true
+		if !j.needsEarlyQuery() {
+			continue
 		}
+		if !j.needsLastLook {
+			j.earlyQueries--
+		}
+		j.needsLastLook = false
+		isNeeded = true
 	}
 	return isNeeded
 }
@@ -74,6 +92,9 @@ func (t *Tracker) nextForCancels(pause time.Duration, cancels, early pacer) time
 	}
 	if len(t.all((*Job).needsEarlyQuery)) > 0 {
 		pause = min(pause, time.Until(early.next))
+	}
+	if len(t.all((*Job).awaitsFollowers)) > 0 {
+		pause = min(pause, cancelGap)
 	}
 	return max(pause, time.Millisecond)
 }

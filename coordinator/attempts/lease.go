@@ -119,6 +119,7 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 	if ids.IsPersonal(a.Site) {
 		l.Row, l.Sweep = j.Row, j.Sweep
 		l.Deferred = len(spec.After.GetAll()) > 0
+		l.WasHeld = j.HeldInSlurm
 	}
 	if ids.IsPersonal(a.Site) || ids.IsScript(d.Name) {
 		l.TakesFiles = s.cfg.State.Level() >= command.LevelFourthRelease

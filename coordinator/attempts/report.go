@@ -48,7 +48,10 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 func (s *Service) Return(ctx context.Context, a Attempt, r siteapi.ReturnRequest) (siteapi.Answer, error) {
 	c := returnLease(a, r.Reason, false)
 	c.Moved = r.Moved && s.cfg.State.Level() >= command.LevelFourthRelease
-	c.ArrayRefused = r.ArrayRefused && s.cfg.State.Level() >= command.LevelFifthRelease
+	if s.cfg.State.Level() >= command.LevelFifthRelease {
+		c.ArrayRefused = r.ArrayRefused
+		c.WasHeld = r.WasHeld
+	}
 
 	failpoint.Here("coordinator-before-return-commit")
 	answer, err := s.propose(ctx, a, c)

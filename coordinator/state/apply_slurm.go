@@ -60,6 +60,7 @@ func (t *tx) followSweep(j *Job) {
 
 // takeFromSlurm is called for a job whose lease is returned. The caller saves the job.
 func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
+	j.HeldInSlurm = c.WasHeld
 	if s := t.sweep(j.Sweep); c.ArrayRefused && s.GetSlurmArray() {
 		s.leaveSlurm(c.Reason)
 		s.limit(nil)
@@ -79,7 +80,7 @@ func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
 // in any order, but under a limit they must start in the order of their rows.
 func (t *tx) restoreOrderOfRows(j *Job) {
 	s, r := t.sweep(j.Sweep), t.row(j.Sweep, j.RowIndex)
-	if s.IsVisible() && s.Parallel > 0 && r.Job == j.Id && j.AwaitsStart() {
+	if s.IsVisible() && s.Parallel > 0 && r.Job == j.Id && j.AwaitsStart() && !j.HeldInSlurm { // a new job would lose the hold
 		t.resetRow(s, r)
 		t.saveSweep(s)
 	}

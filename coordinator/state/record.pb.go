@@ -522,6 +522,7 @@ type Job struct {
 	// These are from level 14; see apply_slurm.go.
 	ForSlurm      bool           `protobuf:"varint,900,opt,name=for_slurm,json=forSlurm,proto3" json:"for_slurm,omitempty"`
 	LeftToSlurm   *command.After `protobuf:"bytes,901,opt,name=left_to_slurm,json=leftToSlurm,proto3" json:"left_to_slurm,omitempty"`
+	HeldInSlurm   bool           `protobuf:"varint,902,opt,name=held_in_slurm,json=heldInSlurm,proto3" json:"held_in_slurm,omitempty"` // when its site last returned it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1044,6 +1045,13 @@ func (x *Job) GetLeftToSlurm() *command.After {
 		return x.LeftToSlurm
 	}
 	return nil
+}
+
+func (x *Job) GetHeldInSlurm() bool {
+	if x != nil {
+		return x.HeldInSlurm
+	}
+	return false
 }
 
 // Former is what a job was in the system from which it was imported.
@@ -5826,7 +5834,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xfe\x12\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xa3\x13\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5914,7 +5922,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x12linked_credentials\x18\x80\x05 \x03(\tR\x11linkedCredentials\x12\x11\n" +
 	"\x03key\x18\xb2\x05 \x01(\tR\x03key\x12\x1c\n" +
 	"\tfor_slurm\x18\x84\a \x01(\bR\bforSlurm\x12>\n" +
-	"\rleft_to_slurm\x18\x85\a \x01(\v2\x19.consort.command.v1.AfterR\vleftToSlurmJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\rleft_to_slurm\x18\x85\a \x01(\v2\x19.consort.command.v1.AfterR\vleftToSlurm\x12#\n" +
+	"\rheld_in_slurm\x18\x86\a \x01(\bR\vheldInSlurmJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +

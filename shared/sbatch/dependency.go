@@ -16,18 +16,13 @@ var slurmJob = lazyregexp.New(`^\d+(_(\d+|\*))?(\+\d+)?$`)
 // sweep for the id of an array, or "".
 func SplitDependency(text string, sweepOf func(id string) string) (forSlurm string, forConsort []string, _ error) {
 	var ofSlurm []string
-	for item := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == '?' }) {
-		kind, targets, hasKind := strings.Cut(item, ":")
+	for item := range strings.FieldsFuncSeq(text, isSeparator) {
 		if strings.EqualFold(item, "singleton") {
 			ofSlurm = append(ofSlurm, item)
 			continue
 		}
-		if !hasKind {
-			kind = "afterany"
-			targets = item
-		}
 
-		all := strings.Split(targets, ":")
+		kind, all := splitCondition(item)
 		if slices.Contains(all, "") {
 			return "", nil, errors.New("the job id is missing")
 		}
@@ -67,4 +62,47 @@ func resolveArray(target string, sweepOf func(id string) string) (string, error)
 		return sweep + m[2], nil
 	}
 	return "", fmt.Errorf("%s is not a job of this cluster; use the full id that consort sbatch printed", m[1])
+}
+
+// Condition is one part of a dependency on Slurm's own ids.
+type Condition struct {
+	Kind  string // such as afterok, or singleton
+	ID    string // of a job, a task or a whole array; empty for singleton
+	Delay string // such as "+5"
+}
+
+func (c Condition) String() string {
+	if c.ID == "" {
+		return c.Kind
+	}
+	return c.Kind + ":" + c.ID + c.Delay
+}
+
+var conditionTarget = lazyregexp.New(`^(\d+(?:_\d+)?)(?:_\*)?(\+\d+)?`)
+
+// Conditions reads the value of --dependency, also as squeue prints it: "afterok:7_*(unfulfilled)".
+func Conditions(text string) (all []Condition) {
+	for item := range strings.FieldsFuncSeq(strings.ToLower(text), isSeparator) {
+		if strings.HasPrefix(item, "singleton") {
+			all = append(all, Condition{Kind: "singleton"})
+			continue
+		}
+		kind, targets := splitCondition(item)
+		for _, target := range targets {
+			if m := conditionTarget.FindStringSubmatch(target); m != nil {
+				all = append(all, Condition{Kind: kind, ID: m[1], Delay: m[2]})
+			}
+		}
+	}
+	return all
+}
+
+func isSeparator(r rune) bool { return r == ',' || r == '?' }
+
+func splitCondition(item string) (kind string, targets []string) {
+	kind, list, hasKind := strings.Cut(item, ":")
+	if !hasKind {
+		return "afterany", []string{item}
+	}
+	return kind, strings.Split(list, ":")
 }

@@ -54,6 +54,8 @@ type Lease struct {
 
 	Row   string `json:"row,omitempty"`   // its name in a sweep; only for personal sites
 	Sweep string `json:"sweep,omitempty"` // the id of that sweep
+	// WasHeld is as in the last ReturnRequest of the job.
+	WasHeld bool `json:"wasHeld,omitempty"`
 	// Deferred is set at a personal site for a job that has waited for other jobs.
 	Deferred bool      `json:"deferred,omitempty"`
 	ForSlurm *ForSlurm `json:"forSlurm,omitempty"`
@@ -165,4 +167,6 @@ type ReturnRequest struct {
 	Moved bool `json:"moved,omitempty"`
 	// ArrayRefused means that Slurm has refused the array of this task. The rows then come as single jobs.
 	ArrayRefused bool `json:"arrayRefused,omitempty"`
+	// WasHeld means that a person held the job script in Slurm. The next lease says so.
+	WasHeld bool `json:"wasHeld,omitempty"`
 }

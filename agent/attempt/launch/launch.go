@@ -95,7 +95,10 @@ func (p *Plan) Spec(on *workspace.OnDisk) batch.Spec {
 		NoLane: !slices.Contains(l.RetryClasses, definition.ClassPreempted), // a job that outgrows a lane is repeated so
 	}
 	if p.Slurm != nil {
-		spec.JobScript = &p.Slurm.Script
+		spec.JobScript = new(p.Slurm.Script)
+		if l.ForSlurm != nil {
+			spec.JobScript.After = l.ForSlurm.After
+		}
 	}
 	return spec
 }

@@ -18,8 +18,8 @@ import (
 
 // This file has the options and commands for job scripts that are arrays, or that wait for the agent's other jobs.
 
-// HasDependency reports whether the own options of a job script make it wait.
-func HasDependency(s *batch.JobScript) bool { return valueOf(s, "dependency") != "" }
+// OwnDependency returns the value of --dependency in the own options of a job script.
+func OwnDependency(s *batch.JobScript) string { return valueOf(s, "dependency") }
 
 // handOverOptions returns the options of sbatch for what the Tracker has added to a job script.
 func handOverOptions(s *batch.JobScript) (options []string, _ error) {
@@ -38,7 +38,7 @@ func handOverOptions(s *batch.JobScript) (options []string, _ error) {
 	}
 
 	all := s.Conditions
-	if own := valueOf(s, "dependency"); own != "" {
+	if own := OwnDependency(s); own != "" {
 		all = slices.Concat([]string{own}, all)
 	}
 	text := strings.Join(all, ",")

@@ -43,15 +43,22 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 	if err != nil {
 		return "", "", err
 	}
+	var alternatives []string
+	if script.IsDeferred {
+		if alternatives, warning, err = s.checkForgotten(ctx, script); err != nil {
+			return "", "", err
+		}
+	}
 	script = new(*script)
-	script.Overrides = slices.Concat(script.Overrides, added)
+	script.Overrides = slices.Concat(script.Overrides, alternatives, added)
 
 	command := []string{spec.Wrapper}
 	if l.signalsAllProcesses() {
 		command = append(command, relayDelay)
 	}
 	a := s.runAsOwner(ctx, script, command...)
-	return answeredID(a), a.Message, handOverError(script, a, scriptError(a, script.IsDeferred))
+	warning = strings.Trim(a.Message+"; "+warning, "; ")
+	return answeredID(a), warning, handOverError(script, a, scriptError(a, script.IsDeferred))
 }
 
 // runAsOwner calls sbatch as after a login. command is the path of a script with its arguments.

@@ -30,11 +30,12 @@ func keepsQueue(t *testing.T, c *cluster) {
 		"retry": retriesArray, "pause": pausesArray, "chain": retriesDownChain, "mail": mailsLikeSlurm,
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
 		"files": placesFilesInTurn, "requeue": refusesRequeuedTask, "again": replacesRunningArray,
-		"turns": keepsTurnsAfterRetry,
+		"turns": keepsTurnsAfterRetry, "awaited": abortsAwaitedTask, "byid": protectsFollowerBySlurmID,
+		"hold": keepsHoldAfterRetry,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again")
+				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again", "awaited", "hold")
 				test(c.ada.in(t))
 			})
 		})
@@ -53,6 +54,10 @@ func keepsQueue(t *testing.T, c *cluster) {
 			survivesKill(c.ada.in(t), name, hook)
 		})
 	}
+	t.Run("forgotten", func(t *testing.T) {
+		testenv.Soak(t)
+		forgetsJobs(c, c.ada.in(t))
+	})
 }
 
 func retriesArray(u *user) {

@@ -63,10 +63,7 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 		Umask: site.Login.Umask, Limits: site.Login.Limits,
 		IsDeferred: l.isDeferred(), Task: task, Digest: l.Lease.Definition.Digest,
 	}}
-	if l.Lease.ForSlurm != nil {
-		s.Script.After = l.Lease.ForSlurm.After
-	}
-	s.Script.HasDependency = slurm.HasDependency(&s.Script)
+	s.Script.Dependency = slurm.OwnDependency(&s.Script)
 	findFiles(s)
 	l.createLogDirs(s.Logs)
 	l.Turn.SetNames(slurm.ScriptNames(&s.Script))
@@ -224,6 +221,9 @@ func (l *Launch) slurmOverrides(d *definition.Definition) []string {
 	if limit := l.TimeLeft(); limit != d.Duration.Default.Std() {
 		minutes := int((limit + time.Minute - 1) / time.Minute)
 		options = append(options, "--time="+strconv.Itoa(minutes))
+	}
+	if l.Lease.WasHeld {
+		options = append(options, "--hold")
 	}
 	return options
 }
