@@ -1,7 +1,9 @@
 package main
 
 import (
+	"encoding/json"
 	"maps"
+	"reflect"
 	"strings"
 
 	"consort/shared/uws"
@@ -19,7 +21,7 @@ type types struct {
 
 func newTypes() (*types, error) {
 	// Answers get more fields in later versions, so clients must accept unknown ones.
-	r := &jsonschema.Reflector{Anonymous: true, AllowAdditionalProperties: true}
+	r := &jsonschema.Reflector{Anonymous: true, AllowAdditionalProperties: true, Namer: nameOf}
 	if err := r.AddGoComments("consort", "shared/userapi", jsonschema.WithFullComment()); err != nil {
 		return nil, err
 	}
@@ -27,6 +29,14 @@ func newTypes() (*types, error) {
 		r.CommentMap[key] = strings.Join(strings.Fields(comment), " ")
 	}
 	return &types{r, jsonschema.Definitions{}}, nil
+}
+
+// nameOf keeps json.RawMessage, which is an alias of jsontext.Value, from being taken for userapi.Value.
+func nameOf(t reflect.Type) string {
+	if t == reflect.TypeFor[json.RawMessage]() {
+		return "RawMessage"
+	}
+	return t.Name()
 }
 
 // of returns the schema of the type of a value, with references to named types.
