@@ -62,6 +62,8 @@ func (b Build) build(dir string) error {
 	if b.Race {
 		cmd.Args, cmd.Env = append(cmd.Args, "-race"), append(cmd.Env, "CGO_ENABLED=1")
 		cmd.Args = append(cmd.Args, strings.Fields(os.Getenv(raceFlagsVariable))...)
+	} else {
+		cmd.Env = append(cmd.Env, "GOEXPERIMENT=") // scripts/test-slow sets it for the detector
 	}
 	if b.MovableClock {
 		cmd.Path, cmd.Env = RepositoryPath("scripts/faults/goclock"), append(cmd.Env, "GOCLOCK_DIR="+dir)
