@@ -14,7 +14,7 @@ import requests_cache
 from rocrate.rocrate import ROCrate
 from rocrate_validator import models, services
 
-PROFILE = "process-run-crate"
+PROFILE = "process-run-crate-0.5"  # the version that the crates declare
 CONTEXTS = {
     "https://w3id.org/ro/crate/1.1/context": Path(os.environ["CONSORT_SCHEMAS"], "ro-crate-1.1-context.jsonld"),
     "https://w3id.org/ro/terms/workflow-run/context": Path(__file__).with_name("workflow-run-context.jsonld"),

@@ -148,7 +148,8 @@ func TestAstropyAndSTILTS(t *testing.T) {
 // wantInSTILTS reads the files with one start of STILTS. Each must have the same rows after the commands.
 func wantInSTILTS(t *testing.T, stilts string, files []string, commands, want string) {
 	t.Helper()
-	args := []string{"tcatn", "nin=4", "ofmt=csv-noheader"}
+	// Otherwise Java warns about the way in which STILTS closes FITS files.
+	args := []string{"-J--sun-misc-unsafe-memory-access=allow", "tcatn", "nin=4", "ofmt=csv-noheader"}
 	for i, format := range []string{"csv", "ecsv", "votable", "fits"} {
 		n := string(rune('1' + i))
 		args = append(args, "in"+n+"="+files[i], "ifmt"+n+"="+format, "icmd"+n+"="+commands)
