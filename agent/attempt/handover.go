@@ -85,9 +85,7 @@ func (a *Attempt) leaveBeforeTarget(cutOff batch.CutOff) error {
 		a.Recall()
 		return nil
 	}
-	return a.cancelWaiting(job.Failf(definition.ClassUser, "the job was cancelled, because --dependency names Slurm's job "+
-		"%s, which Consort had to take out of the queue and will submit under a new id; submit this job again with the "+
-		"id that consort sbatch prints without --slurm-id", cutOff.ID))
+	return a.cancelWaiting(job.Failf(definition.ClassUser, "%v", cutOff.Failed))
 }
 
 func (a *Attempt) cancelWaiting(failure *job.Failure) error {

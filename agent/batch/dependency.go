@@ -19,7 +19,10 @@ import (
 var errEarly = errors.New("a dependency is not in Slurm yet")
 
 // DependencyError is in an ErrRejected for a job script whose own dependency has failed before the submit.
-type DependencyError struct{ Condition, Why string }
+type DependencyError struct {
+	Condition, Why string
+	Tasks          []string // if there are any, the dependency has failed only for these tasks of the array
+}
 
 func (e *DependencyError) Error() string {
 	return "the dependency " + e.Condition + " cannot be satisfied: " + e.Why

@@ -2,10 +2,8 @@ package batch
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"consort/shared/sbatch"
 	"consort/shared/siteapi"
 )
 
@@ -17,8 +15,8 @@ const followerPatience = 10 * time.Second
 
 // CutOff says that a job script waits for a job that is about to leave Slurm's queue without having run.
 type CutOff struct {
-	// ID is set if the script's own --dependency has the id of that job, and so cannot follow the job to its next id.
-	ID string
+	// Failed is set if the script's own --dependency has the id of that job, and so cannot follow the job to its next id.
+	Failed *DependencyError
 	// MustReturn is set if the coordinators know the dependency, and can wait in Slurm's place.
 	MustReturn bool
 }
@@ -35,23 +33,22 @@ func (j *Job) mayRunLater() bool {
 
 // cutOffFollowers tells the followers of such scripts to leave, and notes whether cancels must wait for them.
 func (t *Tracker) cutOffFollowers() {
+	leaving := map[string]bool{} // by the ids of jobs and sweeps
+	var batchIDs []string
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	leaving := map[string]bool{} // by the ids of Consort and of Slurm
 	for _, j := range t.jobs {
 		if j.mayRunLater() {
-			array, _, _ := strings.Cut(j.ref.ID, "_")
-			for _, id := range []string{j.spec.Job, j.spec.JobScript.Sweep, j.ref.ID, array} {
-				leaving[id] = true
-			}
+			leaving[j.spec.Job] = true
+			leaving[j.spec.JobScript.Sweep] = true
+			batchIDs = append(batchIDs, j.ref.ID)
 		}
 	}
+	t.mu.Unlock()
+	t.noteWithdrawn(batchIDs)
 
-	delete(leaving, "") // of the jobs without a sweep
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.handed.awaitsFollowers = false
-	if len(leaving) == 0 {
-		return
-	}
 	for _, j := range t.jobs {
 		e := &j.evidence
 		isWaiting := e.isScript && (j.submitted || j.submitting) && e.started == nil && !j.verdict.Record.Ended
@@ -59,7 +56,7 @@ func (t *Tracker) cutOffFollowers() {
 			continue
 		}
 		if e.cutOff == (CutOff{}) {
-			e.cutOff = j.spec.JobScript.cutOffBy(leaving)
+			e.cutOff = t.cutOffOf(j.spec.JobScript, leaving)
 			j.cutOffAt = time.Now()
 		}
 		if e.cutOff != (CutOff{}) && time.Since(j.cutOffAt) < followerPatience {
@@ -68,11 +65,10 @@ func (t *Tracker) cutOffFollowers() {
 	}
 }
 
-func (s *JobScript) cutOffBy(leaving map[string]bool) CutOff {
-	for _, c := range sbatch.Conditions(s.Dependency) {
-		if leaving[c.ID] {
-			return CutOff{ID: c.ID}
-		}
+// cutOffOf returns the zero value if a script can stay in the queue. The caller holds mu.
+func (t *Tracker) cutOffOf(s *JobScript, leaving map[string]bool) CutOff {
+	if failed := t.namesWithdrawn(s); failed != nil {
+		return CutOff{Failed: failed}
 	}
 	isLeaving := func(d siteapi.Dependency) bool { return leaving[d.Source] }
 	return CutOff{MustReturn: slices.ContainsFunc(slices.Concat(s.After...), isLeaving)}

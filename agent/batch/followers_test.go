@@ -1,13 +1,16 @@
 package batch
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"consort/shared/siteapi"
 )
 
 func TestFollowersLeaveFirst(t *testing.T) {
-	tracker := NewTracker(TrackerConfig{})
+	config := TrackerConfig{Work: t.TempDir(), HasJobScripts: true}
+	tracker := NewTracker(config)
 	follow := func(name, id, own, source string) *Job {
 		spec := Spec{Name: name, Job: name, JobScript: &JobScript{Dependency: own}}
 		if source != "" {
@@ -37,10 +40,20 @@ func TestFollowersLeaveFirst(t *testing.T) {
 	third.evidence.cancelSent = true
 	wantCancel("when all followers have left", true)
 
-	for j, want := range map[*Job]CutOff{second: {MustReturn: true}, third: {ID: "2"}, other: {}} {
+	for j, want := range map[*Job]CutOff{second: {MustReturn: true}, other: {}} {
 		if got := j.evidence.cutOff; got != want {
 			t.Errorf("%s has %+v, want %+v", j.spec.Name, got, want)
 		}
+	}
+	if got := third.evidence.cutOff.Failed; got == nil || got.Condition != "afterok:2" {
+		t.Errorf("the job with Slurm's id has the failure %v, want one of afterok:2", got)
+	}
+
+	late := NewTracker(config).Follow(third.spec, Ref{}, nil)
+	ended, cancel := context.WithCancel(t.Context()) // so that an accepted submit does not wait
+	cancel()
+	if err := late.Submit(ended, nil); !errors.Is(err, ErrRejected) {
+		t.Errorf("after a restart, a submit with the same dependency gives %v, want a refusal", err)
 	}
 }
 

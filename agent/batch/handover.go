@@ -31,6 +31,7 @@ type handOver struct {
 	orders    map[string]siteapi.ArrayOrder // by sweep
 	arrays    map[string]*taskArray         // by name
 	completed map[string]time.Time          // by the ids of jobs: when their scripts have succeeded lately
+	withdrawn map[string]time.Time          // by the ids of Slurm; see withdrawnids.go
 
 	listWanted      time.Time // a query of the queue is needed after this time, also without jobs
 	awaitsFollowers bool      // see cutOffFollowers
@@ -39,7 +40,7 @@ type handOver struct {
 func newHandOver() handOver {
 	return handOver{
 		intended: map[string]int{}, ready: map[string][]*submission{}, arrays: map[string]*taskArray{},
-		completed: map[string]time.Time{},
+		completed: map[string]time.Time{}, withdrawn: map[string]time.Time{},
 	}
 }
 
@@ -197,10 +198,27 @@ func (t *Tracker) sendHandOver(ctx context.Context, h *handing) {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.deliverAll(h.members, r)
+	t.deliverAll(h.affectedBy(r.Err), r)
 	if errors.Is(r.Err, ErrBusy) {
 		t.busy[spec.busyKey()] = busyState{r.Err.Error(), t.pauseAfter(begun, time.Since(begun))}
 	}
+}
+
+// affectedBy returns the members that get the result of the call. The other tasks stay ready, and form the next array.
+// The caller holds mu.
+func (h *handing) affectedBy(err error) (affected []*submission) {
+	failed, ok := errors.AsType[*DependencyError](err)
+	if !ok || failed.Tasks == nil {
+		return h.members
+	}
+	for _, s := range h.members {
+		if slices.Contains(failed.Tasks, s.job.spec.JobScript.Task) {
+			affected = append(affected, s)
+		} else {
+			s.job.noteUnsent()
+		}
+	}
+	return affected
 }
 
 // deliverAll gives each job of one call its result. The caller holds mu.

@@ -249,7 +249,7 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 		e.waitsInVain = true
 	}
 	if e.isScript && e.status.State.waits() && !e.cancelSent {
-		e.wasHeld = new(e.status.State == Held && !j.tracker.isPaused(j.spec.JobScript.Sweep))
+		e.wasHeld = new(e.status.State == Held && !j.tracker.hasPaused(e.status))
 	}
 	if e.isScript && e.status.State == Stuck { // its owner sees the reason, and can correct the job
 		e.status.State = Queued

@@ -52,6 +52,10 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 		return j.accept(t.system.Submit(ctx, j.spec))
 	}
 
+	if err := j.checkOwnDependency(); err != nil {
+		return err
+	}
+
 	// The adapter refuses a wrong job, but does not see the members of an array or a pack.
 	canShare := (t.arraySystem != nil || t.cfg.Pack) && j.spec.Validate() == nil && CheckWrapper(j.spec.Wrapper) == nil
 	canShare = canShare && j.spec.JobScript == nil

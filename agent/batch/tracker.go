@@ -167,6 +167,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 	}
 	if cfg.HasJobScripts {
 		t.loadTaskArrays()
+		t.loadWithdrawn()
 	}
 	if direct { // it answers at once, and the first poll must not say that it has not answered yet
 		_ = t.QueryCapacity(context.Background())

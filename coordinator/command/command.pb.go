@@ -11189,7 +11189,6 @@ type ChangeSweep struct {
 	Limits        *SweepLimits           `protobuf:"bytes,660,opt,name=limits,proto3" json:"limits,omitempty"`
 	Paused        *bool                  `protobuf:"varint,661,opt,name=paused,proto3,oneof" json:"paused,omitempty"`                            // false also ends a stop after failures
 	NoSlurmArray  string                 `protobuf:"bytes,900,opt,name=no_slurm_array,json=noSlurmArray,proto3" json:"no_slurm_array,omitempty"` // why it is no Slurm array any more
-	WasHeld       bool                   `protobuf:"varint,901,opt,name=was_held,json=wasHeld,proto3" json:"was_held,omitempty"`                 // in Slurm, by a person
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11292,13 +11291,6 @@ func (x *ChangeSweep) GetNoSlurmArray() string {
 		return x.NoSlurmArray
 	}
 	return ""
-}
-
-func (x *ChangeSweep) GetWasHeld() bool {
-	if x != nil {
-		return x.WasHeld
-	}
-	return false
 }
 
 // SweepLimits changes the limits that it has. 0 is no limit.
@@ -13876,7 +13868,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vslurm_array\x18\x84\a \x01(\bB\x04\x80\xb5\x18\x0eR\n" +
 	"slurmArrayB\x11\n" +
 	"\x0f_destruction_usB\v\n" +
-	"\t_revision\"\xc4\x03\n" +
+	"\t_revision\"\xa2\x03\n" +
 	"\vChangeSweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05abort\x18\x02 \x01(\bR\x05abort\x12\x16\n" +
@@ -13887,8 +13879,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\texpire_us\x18\a \x01(\x03R\bexpireUs\x12>\n" +
 	"\x06limits\x18\x94\x05 \x01(\v2\x1f.consort.command.v1.SweepLimitsB\x04\x80\xb5\x18\fR\x06limits\x12\"\n" +
 	"\x06paused\x18\x95\x05 \x01(\bB\x04\x80\xb5\x18\fH\x02R\x06paused\x88\x01\x01\x12+\n" +
-	"\x0eno_slurm_array\x18\x84\a \x01(\tB\x04\x80\xb5\x18\x0eR\fnoSlurmArray\x12 \n" +
-	"\bwas_held\x18\x85\a \x01(\bB\x04\x80\xb5\x18\x0eR\awasHeldB\x11\n" +
+	"\x0eno_slurm_array\x18\x84\a \x01(\tB\x04\x80\xb5\x18\x0eR\fnoSlurmArrayB\x11\n" +
 	"\x0f_destruction_usB\n" +
 	"\n" +
 	"\b_problemB\t\n" +

@@ -60,7 +60,7 @@ func (t *tx) followSweep(j *Job) {
 
 // takeFromSlurm is called for a job whose lease is returned. The caller saves the job.
 func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
-	j.HeldInSlurm = c.WasHeld
+	t.keepHold(j, c.WasHeld)
 	if s := t.sweep(j.Sweep); c.ArrayRefused && s.GetSlurmArray() {
 		s.leaveSlurm(c.Reason)
 		s.limit(nil)
@@ -76,11 +76,25 @@ func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
 	t.followSweep(j)
 }
 
+// keepHold keeps a job that a person has held in Slurm from running after its return. A held task pauses its sweep,
+// because a hold of its own would split the array, and would take a place under the sweep's limit.
+func (t *tx) keepHold(j *Job, wasHeld bool) {
+	if j.Sweep == "" {
+		j.HeldInSlurm = wasHeld
+		return
+	}
+	if s := t.sweep(j.Sweep); wasHeld && s.IsVisible() && !s.Aborting && phase(j) == uws.Queued {
+		s.Paused = true
+		s.limit(nil)
+		t.saveSweep(s)
+	}
+}
+
 // restoreOrderOfRows takes the saved job of a refused array out of its row, if the sweep has a limit. The tasks come back
 // in any order, but under a limit they must start in the order of their rows.
 func (t *tx) restoreOrderOfRows(j *Job) {
 	s, r := t.sweep(j.Sweep), t.row(j.Sweep, j.RowIndex)
-	if s.IsVisible() && s.Parallel > 0 && r.Job == j.Id && j.AwaitsStart() && !j.HeldInSlurm { // a new job would lose the hold
+	if s.IsVisible() && s.Parallel > 0 && r.Job == j.Id && j.AwaitsStart() {
 		t.resetRow(s, r)
 		t.saveSweep(s)
 	}

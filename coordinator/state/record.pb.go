@@ -522,7 +522,7 @@ type Job struct {
 	// These are from level 14; see apply_slurm.go.
 	ForSlurm      bool           `protobuf:"varint,900,opt,name=for_slurm,json=forSlurm,proto3" json:"for_slurm,omitempty"`
 	LeftToSlurm   *command.After `protobuf:"bytes,901,opt,name=left_to_slurm,json=leftToSlurm,proto3" json:"left_to_slurm,omitempty"`
-	HeldInSlurm   bool           `protobuf:"varint,902,opt,name=held_in_slurm,json=heldInSlurm,proto3" json:"held_in_slurm,omitempty"` // when its site last returned it
+	HeldInSlurm   bool           `protobuf:"varint,902,opt,name=held_in_slurm,json=heldInSlurm,proto3" json:"held_in_slurm,omitempty"` // when its site last returned it; not for the rows of sweeps
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -167,6 +167,6 @@ type ReturnRequest struct {
 	Moved bool `json:"moved,omitempty"`
 	// ArrayRefused means that Slurm has refused the array of this task. The rows then come as single jobs.
 	ArrayRefused bool `json:"arrayRefused,omitempty"`
-	// WasHeld means that a person held the job script in Slurm. The next lease says so.
+	// WasHeld means that a person held the job script in Slurm. The next lease says so, or its sweep is paused.
 	WasHeld bool `json:"wasHeld,omitempty"`
 }

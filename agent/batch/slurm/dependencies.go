@@ -1,8 +1,10 @@
 package slurm
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +26,9 @@ func (s *System) checkForgotten(ctx context.Context, script *batch.JobScript) (o
 	var failure error
 	for _, c := range sbatch.Conditions(text) {
 		isKnown, err := s.checkCondition(ctx, c, script)
+		if errors.Is(err, batch.ErrBusy) {
+			return nil, "", err
+		}
 		if err != nil {
 			failure = err
 			continue
@@ -53,31 +58,52 @@ func (s *System) checkCondition(ctx context.Context, c sbatch.Condition, script 
 	if !slices.Contains(needsOutcome, c.Kind) {
 		return true, nil
 	}
-	if out, _ := s.query(ctx, "squeue", "--noheader", "--states=all", "--jobs="+c.ID, "--format=%i"); !isBlank(out) {
+	out, err := s.query(ctx, "squeue", "--noheader", "--states=all", "--jobs="+c.ID, "--format=%i")
+	if err != nil && !strings.Contains(err.Error(), "Invalid job id") {
+		return false, fmt.Errorf("%w: %w", batch.ErrBusy, err)
+	}
+	if err == nil && !isBlank(out) {
 		return true, nil
 	}
 
 	failed, isKnown := s.failedParts(ctx, c.ID)
-	if c.Kind == setting.AfterSameRow {
-		tasks := cmp.Or(script.Tasks, script.Task)
-		failed = slices.DeleteFunc(failed, func(id string) bool { return isOtherTask(id, tasks) })
-	}
+	never := &batch.DependencyError{Condition: c.String()}
 	switch {
 	case !isKnown:
 		return false, nil
 	case c.Kind == setting.AfterNotOK && len(failed) == 0:
-		return true, &batch.DependencyError{Condition: c.String(), Why: "Slurm's job " + c.ID + " has completed"}
-	case c.Kind != setting.AfterNotOK && len(failed) > 0:
-		return true, &batch.DependencyError{Condition: c.String(), Why: "Slurm's job " + failed[0] + " did not complete"}
+		never.Why = "Slurm's job " + c.ID + " has completed"
+	case c.Kind == setting.AfterNotOK || len(failed) == 0:
+		return true, nil
+	case c.Kind == setting.AfterSameRow && script.Tasks != "" && strings.Contains(failed[0], "_"):
+		never.Why = "the same task of Slurm's array " + c.ID + " did not complete"
+		never.Tasks = commonTasks(failed, script.Tasks)
+		if never.Tasks == nil {
+			return true, nil
+		}
+	default:
+		never.Why = "Slurm's job " + failed[0] + " did not complete"
 	}
-	return true, nil
+	return true, never
 }
 
-// isOtherTask reports whether an id is that of one task, and a list of tasks lacks its number.
-func isOtherTask(id, tasks string) bool {
-	_, number, _ := strings.Cut(id, "_")
-	task, err := strconv.Atoi(number)
-	return err == nil && tasks != "" && !listHas(tasks, task)
+// commonTasks returns the numbers in a list of tasks that ids of sacct have too, such as 7_2 and 7_[4-9].
+func commonTasks(ids []string, list string) (common []string) {
+	var parts []string
+	for _, id := range ids {
+		_, part, _ := strings.Cut(id, "_")
+		part, _, _ = strings.Cut(strings.Trim(part, "[]"), "%")
+		parts = append(parts, part)
+	}
+	ofIDs := strings.Join(parts, ",")
+
+	array, _ := sbatch.ParseArray(list, math.MaxInt32) // the Tracker has made the list
+	for _, task := range array.Tasks {
+		if listHas(ofIDs, task) {
+			common = append(common, strconv.Itoa(task))
+		}
+	}
+	return common
 }
 
 // failedParts asks the accounting about a job, a task or an array. It returns the ids of those that did not complete.

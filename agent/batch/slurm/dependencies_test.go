@@ -18,7 +18,7 @@ func TestForgottenDependencies(t *testing.T) {
 	}
 	bin := t.TempDir()
 	for name, script := range map[string]string{
-		"squeue": `case "$*" in *--jobs=5*) echo 5 ;; *) echo 'Invalid job id specified' >&2; exit 1 ;; esac`,
+		"squeue": `case "$*" in *--jobs=5*) echo 5 ;; *--jobs=6*) exit 1 ;; *) echo 'Invalid job id specified' >&2; exit 1 ;; esac`,
 		"sacct":  "echo '" + accounting.String() + `' | grep "^${1#--jobs=}[|_]"; true`,
 	} {
 		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script), 0o755); err != nil {
@@ -33,6 +33,7 @@ func TestForgottenDependencies(t *testing.T) {
 		"afterany:2,after:4,singleton": passes,
 		"afterok:5":                    passes, // Slurm still knows the job
 		"aftercorr:3":                  passes,
+		"afterok:6":                    batch.ErrBusy.Error(),
 		"afterok:1:2":                  "afterok:2 cannot be satisfied: Slurm's job 2 did not complete",
 		"afterok:3_*":                  "Slurm's job 3_2 did not complete",
 		"afternotok:3_1":               "Slurm's job 3_1 has completed",
@@ -45,5 +46,11 @@ func TestForgottenDependencies(t *testing.T) {
 		if got := fmt.Sprintf("%v %q %v", options, warning, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", dependency, got, want)
 		}
+	}
+}
+
+func TestCommonTasks(t *testing.T) {
+	if got := fmt.Sprint(commonTasks([]string{"7_2", "7_3", "7_[6-9%2]"}, "0-8:2")); got != "[2 6 8]" {
+		t.Errorf("got %s, want [2 6 8]", got)
 	}
 }

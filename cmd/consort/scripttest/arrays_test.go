@@ -31,7 +31,7 @@ func keepsQueue(t *testing.T, c *cluster) {
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
 		"files": placesFilesInTurn, "requeue": refusesRequeuedTask, "again": replacesRunningArray,
 		"turns": keepsTurnsAfterRetry, "awaited": abortsAwaitedTask, "byid": protectsFollowerBySlurmID,
-		"hold": keepsHoldAfterRetry,
+		"hold": keepsHoldAfterRetry, "own pause": endsOwnPause,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {

@@ -26,15 +26,18 @@ func protectsFollowerBySlurmID(u *user) {
 	u.ok(in + "consort sbatch -J byid --name byid --hold" + failsOnce)
 	second := u.ok(in + "consort sbatch --slurm-id --parsable -d afterok:byid --wrap 'echo second >>ran' 2>said")
 	third := u.ok(in + "consort sbatch --parsable -J byid3 -d afterany:" + second + " --wrap 'echo third >>ran' 2>said")
+	late := u.ok(in + "touch par; consort sbatch --parsable --with par -d afterany:" + second + ",afterany:byid " +
+		"--wrap 'echo late >>ran' 2>said")
 	u.untilQueued("byid3")
 	u.ok("scontrol release name=byid")
 	u.until("consort sweep get byid -o json | jq -e '.counts.failed == 1'")
 
 	u.ok(in + "touch fixed; consort sweep retry byid")
 	u.want(3, "consort job wait "+third)
-	u.ok("consort job get "+third, "names Slurm's job "+second, "without --slurm-id")
+	u.ok("consort job get "+third, "afterany:"+second+" cannot be satisfied", "without --slurm-id")
 	u.until("squeue -h -t PD -n byid | grep -q .")
 	u.ok(in + "scontrol release $(squeue -h -t PD -n byid -o %F); touch go")
+	u.want(3, "consort job wait "+late)
 	u.until(in + "[ \"$(cat ran)\" = second ]")
 }
 
@@ -43,16 +46,34 @@ func keepsHoldAfterRetry(u *user) {
 	u.ok(in + "consort sbatch --name hold" + failsOnce)
 	u.until("consort sweep get hold -o json | jq -e '.counts.failed == 1'")
 	held := u.ok(in + "consort sbatch --parsable -J holdjob -d afterany:hold --wrap 'echo held >>ran' 2>said")
-	u.ok(in + "consort sbatch -J holdarray --name holdarray --array=1-2 -d afterany:hold --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'")
+	u.ok(in + "consort sbatch -J holdarray --name holdarray --array=1-2%1 -d afterany:hold --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'")
 	u.untilQueued("holdjob")
 	u.untilQueued("holdarray")
 
 	u.ok(in + "scontrol hold name=holdjob; scontrol hold $(squeue -h -n holdarray -o %F)_2; touch fixed; consort sweep retry hold")
 	u.until("[ -z \"$(squeue -h -n holdjob,holdarray)\" ]")
 	u.ok(in + "touch go")
-	u.until(in + "[ \"$(cat ran)\" = 1 ] && squeue -hr -n holdjob,holdarray -o %r | grep -c JobHeldUser | grep -x 2")
+	u.until("squeue -hr -n holdjob,holdarray -o %r | grep -c JobHeldUser | grep -x 3")
+	u.ok(in+"test ! -e ran; consort sweep get holdarray", "paused")
 	u.ok(in+"scontrol release $(squeue -h -n holdjob -o %i); consort job wait "+held+"; "+
-		"scontrol release $(squeue -hr -t PD -n holdarray -o %i); consort sweep wait holdarray; xargs <ran", "1 held 2")
+		"consort sweep resume holdarray; consort sweep wait holdarray; xargs <ran", "held 1 2")
+}
+
+// endsOwnPause has a hold that the agent cannot release, because Slurm gives it to the administrator when a task fails.
+func endsOwnPause(u *user) {
+	in := inDir("ownpause")
+	u.ok(in + "consort sbatch -J before --name before --hold" + failsOnce)
+	u.ok(in + "consort sbatch -J behind --name behind --array=1-2 -d aftercorr:before --wrap 'touch ran$SLURM_ARRAY_TASK_ID'")
+	u.untilQueued("behind")
+	u.ok("consort sweep pause behind")
+	u.until("squeue -hr -n behind -o %r | grep -c JobHeld | grep -x 2")
+	u.ok("scontrol release name=before")
+	u.until("consort sweep get before -o json | jq -e '.counts.failed == 1'")
+
+	u.ok(in + "consort sweep resume behind; touch fixed; consort sweep retry before")
+	u.until("squeue -h -t PD -n before | grep -q .")
+	u.ok(in + "scontrol release $(squeue -h -t PD -n before -o %F); touch go")
+	u.until(in + "test -e ran1 -a -e ran2")
 }
 
 // forgetsJobs makes Slurm forget ended jobs soon, so it must be the last test of its cluster.
@@ -70,9 +91,13 @@ func forgetsJobs(c *cluster, u *user) {
 	returned := submit("-d afterok:"+failed, "returned")
 	late := submit("--with par -d afterok:"+failed, "late")
 	allowed := submit("--with par -d afternotok:"+failed+",afterok:"+passed, "allowed")
+	partly := u.ok(in + "$REAL --parsable --hold --array=1-3 --wrap '[ $SLURM_ARRAY_TASK_ID != 2 ]'")
+	u.ok(in + "consort sbatch --name partly --array=1-3 --with par -d aftercorr:" + partly + ",afterok:" + first +
+		" --wrap 'echo $SLURM_ARRAY_TASK_ID >>tasks'; scontrol release " + partly)
 	source := u.ok(in + "consort sbatch --slurm-id --parsable --name source --array=1-2 2>said " +
 		"--wrap '[ $SLURM_ARRAY_TASK_ID = 1 ] || { " + gate + "; false; }'")
 	u.ok("scontrol release " + failed + " " + passed)
+	u.until("! scontrol show job " + partly)
 	u.until("! scontrol show job " + failed + " && ! scontrol show job " + passed + " && ! squeue -hr -t all -o %i | grep -x " + source + "_1")
 
 	// Task 1 gets the condition of its array, so Slurm fails it together with task 2, and Consort submits it again.
@@ -87,4 +112,5 @@ func forgetsJobs(c *cluster, u *user) {
 	}
 	u.ok(in+"consort job wait "+allowed+"; echo ran: $(cat ran).", "ran: allowed.")
 	u.ok(in+"consort job wait "+last+"; echo order: $(cat order).", "order: task1 last.")
+	u.ok(in+"! consort sweep wait partly; echo tasks: $(sort tasks).", "tasks: 1 3.")
 }
