@@ -98,8 +98,11 @@ func (a *Attempt) cancelWaiting(failure *job.Failure) error {
 	return nil
 }
 
-// wasHeld reports whether the next attempt of a returned job script must be submitted on hold.
+// wasHeld reports whether the next attempt of a returned job script needs a hold that its own options lack.
 func (a *Attempt) wasHeld() bool {
+	if slurm := a.record().Slurm; slurm != nil && slurm.Script.HasHold {
+		return false
+	}
 	if followed := a.followedJob(); followed != nil {
 		if wasHeld, isKnown := followed.WasHeld(); isKnown {
 			return wasHeld

@@ -77,13 +77,14 @@ func (t *tx) takeFromSlurm(j *Job, c *command.ReturnLease) {
 }
 
 // keepHold keeps a job that a person has held in Slurm from running after its return. A held task pauses its sweep,
-// because a hold of its own would split the array, and would take a place under the sweep's limit.
+// because a hold of its own would split the array, and would take a place under the sweep's limit. Other rows
+// are returned only for the sweep's own pause or limit, and must not undo a resume.
 func (t *tx) keepHold(j *Job, wasHeld bool) {
 	if j.Sweep == "" {
 		j.HeldInSlurm = wasHeld
 		return
 	}
-	if s := t.sweep(j.Sweep); wasHeld && s.IsVisible() && !s.Aborting && phase(j) == uws.Queued {
+	if s := t.sweep(j.Sweep); wasHeld && j.ForSlurm && s.IsVisible() && !s.Aborting && phase(j) == uws.Queued {
 		s.Paused = true
 		s.limit(nil)
 		t.saveSweep(s)

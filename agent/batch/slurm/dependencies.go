@@ -66,29 +66,30 @@ func (s *System) checkCondition(ctx context.Context, c sbatch.Condition, script 
 		return true, nil
 	}
 
-	failed, isKnown := s.failedParts(ctx, c.ID)
+	ended, failed := s.endedParts(ctx, c.ID)
 	never := &batch.DependencyError{Condition: c.String()}
 	switch {
-	case !isKnown:
+	case len(ended) == 0:
 		return false, nil
 	case c.Kind == setting.AfterNotOK && len(failed) == 0:
-		never.Why = "Slurm's job " + c.ID + " has completed"
+		never.Why = "the accounting has no failure of Slurm's job " + c.ID
+	case c.Kind == setting.AfterSameRow && script.Tasks != "" && strings.Contains(ended[0], "_"):
+		array, _ := sbatch.ParseArray(script.Tasks, math.MaxInt32) // the Tracker has made the list
+		never.Why = "the same task of Slurm's array " + c.ID + " did not complete"
+		never.Tasks = commonTasks(failed, array.Tasks)
+		if never.Tasks == nil { // the accounting lacks the tasks that were cancelled while they waited
+			return len(commonTasks(ended, array.Tasks)) == len(array.Tasks), nil
+		}
 	case c.Kind == setting.AfterNotOK || len(failed) == 0:
 		return true, nil
-	case c.Kind == setting.AfterSameRow && script.Tasks != "" && strings.Contains(failed[0], "_"):
-		never.Why = "the same task of Slurm's array " + c.ID + " did not complete"
-		never.Tasks = commonTasks(failed, script.Tasks)
-		if never.Tasks == nil {
-			return true, nil
-		}
 	default:
 		never.Why = "Slurm's job " + failed[0] + " did not complete"
 	}
 	return true, never
 }
 
-// commonTasks returns the numbers in a list of tasks that ids of sacct have too, such as 7_2 and 7_[4-9].
-func commonTasks(ids []string, list string) (common []string) {
+// commonTasks returns the tasks that ids of sacct have too, such as 7_2 and 7_[4-9].
+func commonTasks(ids []string, tasks []int) (common []string) {
 	var parts []string
 	for _, id := range ids {
 		_, part, _ := strings.Cut(id, "_")
@@ -97,8 +98,7 @@ func commonTasks(ids []string, list string) (common []string) {
 	}
 	ofIDs := strings.Join(parts, ",")
 
-	array, _ := sbatch.ParseArray(list, math.MaxInt32) // the Tracker has made the list
-	for _, task := range array.Tasks {
+	for _, task := range tasks {
 		if listHas(ofIDs, task) {
 			common = append(common, strconv.Itoa(task))
 		}
@@ -106,13 +106,14 @@ func commonTasks(ids []string, list string) (common []string) {
 	return common
 }
 
-// failedParts asks the accounting about a job, a task or an array. It returns the ids of those that did not complete.
-func (s *System) failedParts(ctx context.Context, id string) (failed []string, isKnown bool) {
+// endedParts asks the accounting about a job, a task or an array. It returns the ids of the parts that have ended, and of
+// those among them that did not complete.
+func (s *System) endedParts(ctx context.Context, id string) (ended, failed []string) {
 	array, _, isTask := strings.Cut(id, "_")
 	out, err := s.query(ctx, "sacct", "--jobs="+array, "--allocations", "--parsable2", "--noconvert",
 		"--format="+historyFormat)
 	if err != nil {
-		return nil, false
+		return nil, nil
 	}
 
 	for _, e := range parseHistory(out) {
@@ -120,12 +121,12 @@ func (s *System) failedParts(ctx context.Context, id string) (failed []string, i
 		if !e.record.Ended || isTask && part != id && !hasTask(part, id) {
 			continue
 		}
-		isKnown = true
+		ended = append(ended, part)
 		if !e.record.Succeeded() {
 			failed = append(failed, part)
 		}
 	}
-	return failed, isKnown
+	return ended, failed
 }
 
 // keepAwaitedTasks holds the tasks that a job of the account waits for, before they are cancelled. A hold gives a waiting

@@ -13,7 +13,8 @@ import (
 // TestForgottenDependencies has answers that a real Slurm gives only after minutes; see forgetsJobs in scripttest.
 func TestForgottenDependencies(t *testing.T) {
 	var accounting strings.Builder
-	for _, job := range []string{"1|COMPLETED|0:0", "2|FAILED|1:0", "3_1|COMPLETED|0:0", "3_2|TIMEOUT|0:0", "5|FAILED|1:0"} {
+	for _, job := range []string{"1|COMPLETED|0:0", "2|FAILED|1:0", "3_1|COMPLETED|0:0", "3_2|TIMEOUT|0:0", "5|FAILED|1:0",
+		"7_2|COMPLETED|0:0"} {
 		accounting.WriteString(job + "|100|200|node|00:01|||name\n")
 	}
 	bin := t.TempDir()
@@ -36,9 +37,10 @@ func TestForgottenDependencies(t *testing.T) {
 		"afterok:6":                    batch.ErrBusy.Error(),
 		"afterok:1:2":                  "afterok:2 cannot be satisfied: Slurm's job 2 did not complete",
 		"afterok:3_*":                  "Slurm's job 3_2 did not complete",
-		"afternotok:3_1":               "Slurm's job 3_1 has completed",
+		"afternotok:3_1":               "no failure of Slurm's job 3_1",
 		"afterok:2?after:5+10":         `[--dependency=after:5+10] "" <nil>`,
 		"afterok:2?afterok:3":          "cannot be satisfied",
+		"aftercorr:7":                  "so Slurm ignores the dependency aftercorr:7",
 		"afterok:4":                    `so Slurm ignores the dependency afterok:4" <nil>`,
 	} {
 		script := &batch.JobScript{Arguments: []string{"--dependency=" + dependency}, Tasks: "1"}
@@ -50,7 +52,7 @@ func TestForgottenDependencies(t *testing.T) {
 }
 
 func TestCommonTasks(t *testing.T) {
-	if got := fmt.Sprint(commonTasks([]string{"7_2", "7_3", "7_[6-9%2]"}, "0-8:2")); got != "[2 6 8]" {
+	if got := fmt.Sprint(commonTasks([]string{"7_2", "7_3", "7_[6-9%2]"}, []int{0, 2, 4, 6, 8})); got != "[2 6 8]" {
 		t.Errorf("got %s, want [2 6 8]", got)
 	}
 }

@@ -84,6 +84,13 @@ func IsSingleton(s *batch.JobScript) bool {
 	return isSingleton
 }
 
+// HasHold reports whether the own options of a job script put it on hold.
+func HasHold(s *batch.JobScript) bool {
+	request := requestOf(s)
+	isHold := func(o sbatch.Option) bool { return o.Name == "hold" }
+	return slices.ContainsFunc(slices.Concat(request.Header.Options, request.Arguments), isHold)
+}
+
 // ScriptFiles returns the patterns of a job script's logs and input, with the names of job and user filled in.
 func ScriptFiles(s *batch.JobScript) (logs []string, input string) {
 	user, _ := lookup(s.Env, "USER")

@@ -46,6 +46,7 @@ func keepsHoldAfterRetry(u *user) {
 	u.ok(in + "consort sbatch --name hold" + failsOnce)
 	u.until("consort sweep get hold -o json | jq -e '.counts.failed == 1'")
 	held := u.ok(in + "consort sbatch --parsable -J holdjob -d afterany:hold --wrap 'echo held >>ran' 2>said")
+	u.ok(in + "consort sbatch -J ownhold --name ownhold --hold --array=1-2 -d afterany:hold --wrap true")
 	u.ok(in + "consort sbatch -J holdarray --name holdarray --array=1-2%1 -d afterany:hold --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'")
 	u.untilQueued("holdjob")
 	u.untilQueued("holdarray")
@@ -55,6 +56,7 @@ func keepsHoldAfterRetry(u *user) {
 	u.ok(in + "touch go")
 	u.until("squeue -hr -n holdjob,holdarray -o %r | grep -c JobHeldUser | grep -x 3")
 	u.ok(in+"test ! -e ran; consort sweep get holdarray", "paused")
+	u.ok("consort sweep get ownhold; consort sweep abort ownhold", "!paused")
 	u.ok(in+"scontrol release $(squeue -h -n holdjob -o %i); consort job wait "+held+"; "+
 		"consort sweep resume holdarray; consort sweep wait holdarray; xargs <ran", "held 1 2")
 }
