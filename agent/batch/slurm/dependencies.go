@@ -15,77 +15,98 @@ import (
 	"consort/shared/setting"
 )
 
-// Slurm takes a dependency as satisfied if it has no record of the job. This file covers the two cases in which the agent
-// would cause that: a late submit, and the cancel of a waiting task.
+// Without a record of a job, Slurm takes a dependency on it as satisfied, or refuses the dependency. This file covers the
+// two cases in which the agent would cause that: a late submit, and the cancel of a waiting task.
+
+// standing is what the agent knows of a condition that has not failed.
+type standing int
+
+const (
+	leftToSlurm standing = iota
+	satisfied            // by a job that Slurm has forgotten
+	unknown              // also to the accounting
+)
 
 // checkForgotten judges the script's own conditions on jobs that Slurm has forgotten since "consort sbatch". It returns
-// options that remove the failed alternatives, and a warning if not even the accounting knows a job.
-func (s *System) checkForgotten(ctx context.Context, script *batch.JobScript) (options []string, warning string, _ error) {
+// the dependency that remains for Slurm, and a warning if not even the accounting knows a job.
+func (s *System) checkForgotten(ctx context.Context, script *batch.JobScript) (remaining, warning string, _ error) {
 	text := OwnDependency(script)
-	var open, unknown []string
+	separator := ","
+	if strings.Contains(text, "?") {
+		separator = "?"
+	}
+
+	all := sbatch.Conditions(text)
+	var open, ignored []string
 	var failure error
-	for _, c := range sbatch.Conditions(text) {
-		isKnown, err := s.checkCondition(ctx, c, script)
-		if errors.Is(err, batch.ErrBusy) {
-			return nil, "", err
-		}
-		if err != nil {
+	for _, c := range all {
+		now, err := s.checkCondition(ctx, c, script)
+		switch {
+		case errors.Is(err, batch.ErrBusy):
+			return "", "", err
+		case err != nil:
 			failure = err
-			continue
-		}
-		open = append(open, c.String())
-		if !isKnown {
-			unknown = append(unknown, c.String())
+		case now == satisfied && separator == "?":
+			return "", "", nil
+		case now == unknown:
+			ignored = append(ignored, c.String())
+			open = append(open, c.String())
+		case now == leftToSlurm:
+			open = append(open, c.String())
 		}
 	}
 
-	if unknown != nil {
+	if failure != nil && (separator == "," || open == nil) {
+		return "", "", program.Reject(failure)
+	}
+	if ignored != nil {
 		warning = "neither Slurm nor its accounting knows how a job has ended, so Slurm ignores the dependency " +
-			strings.Join(unknown, ",")
+			strings.Join(ignored, ",")
 	}
-	switch {
-	case failure == nil:
-		return nil, warning, nil
-	case open != nil && strings.Contains(text, "?"):
-		return Option("dependency", strings.Join(open, "?")), warning, nil
+	if len(open) == len(all) {
+		return text, warning, nil
 	}
-	return nil, "", program.Reject(failure)
+	return strings.Join(open, separator), warning, nil
 }
 
 // checkCondition returns an error if a condition has failed, and Slurm no longer knows that.
-func (s *System) checkCondition(ctx context.Context, c sbatch.Condition, script *batch.JobScript) (isKnown bool, _ error) {
+func (s *System) checkCondition(ctx context.Context, c sbatch.Condition, script *batch.JobScript) (standing, error) {
 	needsOutcome := []string{setting.AfterOK, setting.AfterNotOK, setting.AfterSameRow}
 	if !slices.Contains(needsOutcome, c.Kind) {
-		return true, nil
+		return leftToSlurm, nil
 	}
 	out, err := s.query(ctx, "squeue", "--noheader", "--states=all", "--jobs="+c.ID, "--format=%i")
 	if err != nil && !strings.Contains(err.Error(), "Invalid job id") {
-		return false, fmt.Errorf("%w: %w", batch.ErrBusy, err)
+		return unknown, fmt.Errorf("%w: %w", batch.ErrBusy, err)
 	}
 	if err == nil && !isBlank(out) {
-		return true, nil
+		return leftToSlurm, nil
 	}
 
 	ended, failed := s.endedParts(ctx, c.ID)
 	never := &batch.DependencyError{Condition: c.String()}
 	switch {
 	case len(ended) == 0:
-		return false, nil
+		return unknown, nil
 	case c.Kind == setting.AfterNotOK && len(failed) == 0:
 		never.Why = "the accounting has no failure of Slurm's job " + c.ID
 	case c.Kind == setting.AfterSameRow && script.Tasks != "" && strings.Contains(ended[0], "_"):
 		array, _ := sbatch.ParseArray(script.Tasks, math.MaxInt32) // the Tracker has made the list
 		never.Why = "the same task of Slurm's array " + c.ID + " did not complete"
 		never.Tasks = commonTasks(failed, array.Tasks)
-		if never.Tasks == nil { // the accounting lacks the tasks that were cancelled while they waited
-			return len(commonTasks(ended, array.Tasks)) == len(array.Tasks), nil
+		if never.Tasks != nil {
+			break
 		}
+		if len(commonTasks(ended, array.Tasks)) < len(array.Tasks) { // a task that was cancelled while it waited is missing
+			return unknown, nil
+		}
+		return satisfied, nil
 	case c.Kind == setting.AfterNotOK || len(failed) == 0:
-		return true, nil
+		return satisfied, nil
 	default:
 		never.Why = "Slurm's job " + failed[0] + " did not complete"
 	}
-	return true, never
+	return unknown, never
 }
 
 // commonTasks returns the tasks that ids of sacct have too, such as 7_2 and 7_[4-9].

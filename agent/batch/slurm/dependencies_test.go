@@ -31,21 +31,22 @@ func TestForgottenDependencies(t *testing.T) {
 	const passes = `[] "" <nil>`
 	for dependency, want := range map[string]string{
 		"afterok:1:3_1,afternotok:2:3": passes,
-		"afterany:2,after:4,singleton": passes,
-		"afterok:5":                    passes, // Slurm still knows the job
+		"afterany:2,after:4,singleton": `[afterany:2,after:4,singleton] "" <nil>`,
+		"afterok:5?afterok:1":          passes,
+		"afterok:1:5":                  `[afterok:5] "" <nil>`, // Slurm still knows the job
 		"aftercorr:3":                  passes,
 		"afterok:6":                    batch.ErrBusy.Error(),
 		"afterok:1:2":                  "afterok:2 cannot be satisfied: Slurm's job 2 did not complete",
 		"afterok:3_*":                  "Slurm's job 3_2 did not complete",
 		"afternotok:3_1":               "no failure of Slurm's job 3_1",
-		"afterok:2?after:5+10":         `[--dependency=after:5+10] "" <nil>`,
+		"afterok:2?after:5+10":         `[after:5+10] "" <nil>`,
 		"afterok:2?afterok:3":          "cannot be satisfied",
 		"aftercorr:7":                  "so Slurm ignores the dependency aftercorr:7",
 		"afterok:4":                    `so Slurm ignores the dependency afterok:4" <nil>`,
 	} {
 		script := &batch.JobScript{Arguments: []string{"--dependency=" + dependency}, Tasks: "1"}
-		options, warning, err := New(Config{}).checkForgotten(t.Context(), script)
-		if got := fmt.Sprintf("%v %q %v", options, warning, err); !strings.Contains(got, want) {
+		remaining, warning, err := New(Config{}).checkForgotten(t.Context(), script)
+		if got := fmt.Sprintf("[%s] %q %v", remaining, warning, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", dependency, got, want)
 		}
 	}

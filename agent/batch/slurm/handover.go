@@ -21,8 +21,9 @@ import (
 // OwnDependency returns the value of --dependency in the own options of a job script.
 func OwnDependency(s *batch.JobScript) string { return valueOf(s, "dependency") }
 
-// handOverOptions returns the options of sbatch for what the Tracker has added to a job script.
-func handOverOptions(s *batch.JobScript) (options []string, _ error) {
+// handOverOptions returns the options of sbatch for what the Tracker has added to a job script. own is what remains of
+// the script's own dependency.
+func handOverOptions(s *batch.JobScript, own string) (options []string, _ error) {
 	if s.Tasks != "" {
 		limit := ""
 		if s.Order.Parallel > 0 {
@@ -33,12 +34,12 @@ func handOverOptions(s *batch.JobScript) (options []string, _ error) {
 	if s.Order.Paused {
 		options = append(options, "--hold")
 	}
-	if s.Conditions == nil {
+	if s.Conditions == nil && own == OwnDependency(s) {
 		return options, nil
 	}
 
 	all := s.Conditions
-	if own := OwnDependency(s); own != "" {
+	if own != "" {
 		all = slices.Concat([]string{own}, all)
 	}
 	text := strings.Join(all, ",")

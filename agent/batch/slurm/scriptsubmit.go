@@ -39,18 +39,18 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 		return "", "", program.Reject(err)
 	}
 
-	added, err := handOverOptions(script)
-	if err != nil {
-		return "", "", err
-	}
-	var alternatives []string
+	dependency := OwnDependency(script)
 	if script.IsDeferred {
-		if alternatives, warning, err = s.checkForgotten(ctx, script); err != nil {
+		if dependency, warning, err = s.checkForgotten(ctx, script); err != nil {
 			return "", "", err
 		}
 	}
+	added, err := handOverOptions(script, dependency)
+	if err != nil {
+		return "", "", err
+	}
 	script = new(*script)
-	script.Overrides = slices.Concat(script.Overrides, alternatives, added)
+	script.Overrides = slices.Concat(script.Overrides, added)
 
 	command := []string{spec.Wrapper}
 	if l.signalsAllProcesses() {

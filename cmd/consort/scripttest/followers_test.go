@@ -64,17 +64,17 @@ func keepsHoldAfterRetry(u *user) {
 // endsOwnPause has a hold that the agent cannot release, because Slurm gives it to the administrator when a task fails.
 func endsOwnPause(u *user) {
 	in := inDir("ownpause")
-	u.ok(in + "consort sbatch -J before --name before --hold" + failsOnce)
-	u.ok(in + "consort sbatch -J behind --name behind --array=1-2 -d aftercorr:before --wrap 'touch ran$SLURM_ARRAY_TASK_ID'")
+	u.ok(in + "consort sbatch -J ahead --name ahead --hold" + failsOnce)
+	u.ok(in + "consort sbatch -J behind --name behind --array=1-2 -d aftercorr:ahead --wrap 'touch ran$SLURM_ARRAY_TASK_ID'")
 	u.untilQueued("behind")
 	u.ok("consort sweep pause behind")
 	u.until("squeue -hr -n behind -o %r | grep -c JobHeld | grep -x 2")
-	u.ok("scontrol release name=before")
-	u.until("consort sweep get before -o json | jq -e '.counts.failed == 1'")
+	u.ok("scontrol release name=ahead")
+	u.until("consort sweep get ahead -o json | jq -e '.counts.failed == 1'")
 
-	u.ok(in + "consort sweep resume behind; touch fixed; consort sweep retry before")
-	u.until("squeue -h -t PD -n before | grep -q .")
-	u.ok(in + "scontrol release $(squeue -h -t PD -n before -o %F); touch go")
+	u.ok(in + "consort sweep resume behind; touch fixed; consort sweep retry ahead")
+	u.until("squeue -h -t PD -n ahead | grep -q .")
+	u.ok(in + "scontrol release $(squeue -h -t PD -n ahead -o %F); touch go")
 	u.until(in + "test -e ran1 -a -e ran2")
 }
 
