@@ -49,6 +49,9 @@ func (t *Tracker) cutOffFollowers() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.handed.awaitsFollowers = false
+	if len(t.handed.withdrawn) == 0 { // it has the id of each script that is leaving
+		return
+	}
 	for _, j := range t.jobs {
 		e := &j.evidence
 		isWaiting := e.isScript && (j.submitted || j.submitting) && e.started == nil && !j.verdict.Record.Ended

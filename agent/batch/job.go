@@ -55,10 +55,10 @@ type Job struct {
 	cancelAt   time.Time // when the next cancel is due
 	cancelWait retry.Backoff
 
-	isInterrupted bool // the caller of Submit has stopped waiting
-	earlyQueries  int  // how many it can still cause; see needsEarlyQuery
-	needsLastLook bool // see Withdraw
-	cutOffAt      time.Time
+	isInterrupted  bool      // the caller of Submit has stopped waiting
+	earlyQueries   int       // how many it can still cause; see needsEarlyQuery
+	needsHoldQuery bool      // the cancel waits for a query that shows whether the job is held
+	cutOffAt       time.Time // when evidence.cutOff was set
 
 	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
 	abortedAt    time.Time // when the file abort was first to be written

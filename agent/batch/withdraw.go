@@ -27,7 +27,7 @@ func (j *Job) Withdraw() {
 
 	t.mu.Lock()
 	j.evidence.withdrawn = true
-	j.needsLastLook = j.evidence.isScript
+	j.needsHoldQuery = j.evidence.isScript
 	j.evidence.neverLeft = isOnlyHere && !isTaken
 	j.earlyQueries = maxEarlyQueries
 	j.update()
@@ -62,7 +62,7 @@ func (j *Job) needsEarlyQuery() bool {
 
 // needsCancel reports whether the next cancel command is to include the job. The caller holds mu.
 func (j *Job) needsCancel() bool {
-	if j.needsLastLook || j.awaitsFollowers() {
+	if j.needsHoldQuery || j.awaitsFollowers() {
 		return false
 	}
 	return j.evidence.mustEnd() && !j.verdict.Record.Ended && len(j.live) > 0 && !time.Now().Before(j.cancelAt)
@@ -76,10 +76,10 @@ func (t *Tracker) claimEarlyQuery() (isNeeded bool) {
 		if !j.needsEarlyQuery() {
 			continue
 		}
-		if !j.needsLastLook {
+		if !j.needsHoldQuery {
 			j.earlyQueries--
 		}
-		j.needsLastLook = false
+		j.needsHoldQuery = false
 		isNeeded = true
 	}
 	return isNeeded
