@@ -17,6 +17,7 @@ func TestStatesOfReleasedLevels(t *testing.T) {
 		command.LevelSecondRelease: "4b3fbc7126d4e5a44e41c35c4e8478e97e465e6f50badb020137c27dc000f7db",
 		command.LevelThirdRelease:  "98f6947bad57727f3cc5f63a9fe2184c65128d852b455c4b9693579a06638863",
 		command.LevelFourthRelease: "346d309a42334ab89b32862d79fcc59930840c5f70108eca3629d9764e81b130",
+		command.LevelFifthRelease:  "278de1afc25dd6fec48762327624870f8248b3f61ce34b627b6496ff747f2611",
 	} {
 		if got := hashAfterJobs(t, level); got != want {
 			t.Errorf("level %d: the state has the hash %s, and on an older node %s", level, got, want)
@@ -62,6 +63,9 @@ func hashAfterJobs(t *testing.T, level uint32) string {
 	if level >= command.LevelFourthRelease {
 		w.moveAndFailWithCodes(9)
 	}
+	if level >= command.LevelFifthRelease {
+		w.completeWithMarks(10)
+	}
 	w.archive(1)
 	w.purgeAll(0)
 
@@ -84,6 +88,19 @@ func (w *testStore) moveAndFailWithCodes(n int) {
 	w.ok(&command.FailAttempt{
 		Job: jobID(n), Epoch: w.lease(n), Site: "obs", Class: "node", Code: siteapi.FailureSoftware, Facts: facts,
 	})
+}
+
+// completeWithMarks ends a new job with the fields that agents send from the fifth release on.
+func (w *testStore) completeWithMarks(n int) {
+	w.ok(createJob(n))
+	w.ok(&command.ReturnLease{Job: jobID(n), Epoch: w.lease(n), Site: "obs", WasHeld: true})
+
+	commit := w.staged(n, w.lease(n))
+	commit.Facts = &command.Facts{
+		Files:   &command.AttemptFiles{OnlyNode: true},
+		Secrets: &command.SecretSearch{Searched: []string{"TOKEN"}},
+	}
+	w.ok(commit)
 }
 
 // finishUpgrade converts and counts what was stored before the second release.
