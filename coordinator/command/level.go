@@ -12,8 +12,8 @@ import (
 )
 
 // Feature levels. The state holds the level of the cluster. What a level adds is used only from then on, so that nodes
-// of the release before can still apply the log. Each release adds one level; docs/reference/older-versions.md says what
-// they add. No release has used the numbers 3 to 10, and they count as LevelFirstRelease.
+// of the release before can still apply the log. Each release adds one level. No release has used the numbers 3 to 10,
+// and they count as LevelFirstRelease.
 const (
 	// LevelFirst is the level of a state that has stored none.
 	LevelFirst = 1
@@ -23,9 +23,14 @@ const (
 	LevelThirdRelease  = 12
 	LevelFourthRelease = 13
 	LevelFifthRelease  = 14
+	LevelNextRelease   = 15
 
-	lastReleasedLevel = LevelFourthRelease
-	newestLevel       = LevelFifthRelease
+	// LevelFloor is the lowest level at which a node serves requests. Only the state machine and its migration need
+	// the levels below it, to replay and convert what was stored.
+	LevelFloor = LevelFifthRelease
+
+	lastReleasedLevel = LevelFifthRelease
+	newestLevel       = LevelNextRelease
 )
 
 // previousLevel is set by the linker in the programs for tests of upgrades.
