@@ -2,6 +2,7 @@ package ownscript
 
 import (
 	"crypto/ed25519"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -54,6 +55,8 @@ func TestDefinitionsOfRelease(t *testing.T) {
 	array := sbatch.Option{Name: "array", Value: "1-7:2%2"}
 	inPlace := sbatch.Option{Name: "chdir", Value: "tycho:/data/m31"}
 	inCopy := sbatch.Option{Name: "chdir", Value: "data"}
+	export := sbatch.Option{Name: "export", Value: "ALL,TARGET,SEED=42"}
+	afterOther := sbatch.Option{Name: "dependency", Value: "afterok:4711"}
 	key := fixedKey(t)
 
 	for name, c := range map[string]Command{
@@ -62,8 +65,6 @@ func TestDefinitionsOfRelease(t *testing.T) {
 		"own-site":  {Words: fit, Account: ownSite},
 		"chain":     {Words: []string{"fit.py", "sweep:earlier/files"}},
 		"sweep":     {Words: []string{"fit.py", "{n}", "{band}", "{f}"}, Sweep: "all", Rows: rows},
-
-		// The third release did not have these options.
 		"env": {
 			Words: []string{"fit.py", "{n}", "{f}"}, Sweep: "all", Rows: rows,
 			Env: []string{"BAND={band}", "TARGET", `NOTE=it's "5 µm"`, "PYTHONPATH=data"},
@@ -74,6 +75,12 @@ func TestDefinitionsOfRelease(t *testing.T) {
 		"chdir-in-copy":  {Words: job, Account: slurmAccount(), Sbatch: []sbatch.Option{inCopy}},
 		"array":          {Words: job, Sbatch: []sbatch.Option{array}},
 		"array-in-place": {Words: job, Account: slurmAccount(), Sbatch: []sbatch.Option{array, inPlace}},
+
+		"streams":        {Words: fit, StdinFile: "data/a.txt", StdoutFile: "table.txt"},
+		"shell":          {Words: job, Account: loginNodeAccount(), Shell: fixedShell{}, Sbatch: []sbatch.Option{inPlace, export}},
+		"slurm-array":    {Words: job, Account: loginNodeAccount(), Shell: fixedShell{}, Sbatch: []sbatch.Option{array, inPlace}},
+		"dependency":     {Words: job, Account: loginNodeAccount(), Sbatch: []sbatch.Option{inPlace, afterOther}},
+		"array-for-site": {Words: job, Account: loginNodeAccount(), Sbatch: []sbatch.Option{array}, Results: "tycho:/data/out"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.Dir = t.TempDir()
@@ -103,6 +110,21 @@ func slurmAccount() *Account {
 	}
 }
 
+// loginNodeAccount is slurmAccount for a command on the cluster, whose Slurm gets whole arrays and dependencies.
+func loginNodeAccount() *Account {
+	account := slurmAccount()
+	account.Sites[0].SlurmKeepsQueue = true
+	account.Here = []string{"tycho.ada"}
+	return account
+}
+
+// fixedShell reaches every agent. Its seal needs no key.
+type fixedShell struct{}
+
+func (fixedShell) IsTakenBy(site, store string) bool { return true }
+
+func (fixedShell) Seal(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+
 // fixedKey returns the key whose seed has only zeros.
 func fixedKey(t *testing.T) *userkey.Key {
 	data, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
@@ -121,13 +143,20 @@ func fixedKey(t *testing.T) *userkey.Key {
 	return key
 }
 
-// repeatableBundle returns the plain definition of a command, with fixed values in place of its random numbers.
+// repeatableBundle returns the plain definition of a command, with fixed values in place of its random ones.
 func repeatableBundle(t *testing.T, c Command) *definition.Bundle {
 	c = withVariables(c, map[string]string{"TARGET": "M {31}", "TOKEN": "hush"})
 	c.Reporter = news.New(func(line string) { t.Log(line) })
 	c.Resources = map[string]string{}
 	if c.Account == nil {
 		c.Account = new(Account)
+	}
+	if c.StdinFile != "" {
+		c.StdinFile = filepath.Join(c.Dir, c.StdinFile)
+		c.StdoutFile = filepath.Join(c.Dir, c.StdoutFile)
+		if err := os.WriteFile(c.StdoutFile, nil, 0o644); err != nil { // as the shell does
+			t.Fatal(err)
+		}
 	}
 
 	s, err := Read(t.Context(), c)
@@ -139,6 +168,12 @@ func repeatableBundle(t *testing.T, c Command) *definition.Bundle {
 	}
 	if s.Account.InPlace != nil {
 		s.Account.InPlace.Number = strings.Repeat("7", 32)
+	}
+	if inPlace := s.Account.InPlace; inPlace != nil && inPlace.SubmitDir == c.Dir {
+		inPlace.SubmitDir = "/home/ada/m31"
+	}
+	if s.Account.HasShell() {
+		s.Account.InPlace.Shell = s.shellID(strings.Repeat("8", 32))
 	}
 
 	project, err := s.Project(t.Context(), nil)
