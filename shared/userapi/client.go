@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"consort/shared/failover"
@@ -56,6 +57,8 @@ type Config struct {
 	LearnNodes bool
 	// NodesFile keeps their addresses for the next process. Empty: they are not kept.
 	NodesFile string
+	// AcceptsOlderServer turns off the check of NeededLevel. It is for the calls that operators need during an upgrade.
+	AcceptsOlderServer bool
 }
 
 // Client sends requests to one server, or to the nodes of its cluster. It is safe for concurrent use.
@@ -70,6 +73,9 @@ type Client struct {
 	onItsWay   func(string)
 	http       *http.Client
 	proxy      proxyLimits
+
+	acceptsOlderServer bool
+	checked            sync.Map // the base URLs that have passed checkLevel
 }
 
 // New returns a client. It does not connect yet. Its errors wrap ErrConfig.
@@ -90,7 +96,7 @@ func New(cfg Config) (*Client, error) {
 
 	c := &Client{
 		learnNodes: cfg.LearnNodes, base: strings.TrimRight(server.String(), "/"), token: cfg.Token,
-		userAgent: cfg.UserAgent, retryFor: cfg.RetryFor, onItsWay: cfg.OnItsWay,
+		userAgent: cfg.UserAgent, retryFor: cfg.RetryFor, onItsWay: cfg.OnItsWay, acceptsOlderServer: cfg.AcceptsOlderServer,
 	}
 	if cfg.User != "" {
 		c.user = url.UserPassword(cfg.User, cfg.Password)
@@ -218,9 +224,12 @@ func (c *Client) do(ctx context.Context, r *request) error {
 
 // sendOnce sends a request without retries. It gives up when no data moves for too long.
 func (c *Client) sendOnce(ctx context.Context, server string, r *request) error {
-	err := c.exchange(ctx, server, r)
-	if c.proxy.learn(r, err) {
+	err := c.checkLevel(ctx, server)
+	if err == nil {
 		err = c.exchange(ctx, server, r)
+		if c.proxy.learn(r, err) {
+			err = c.exchange(ctx, server, r)
+		}
 	}
 	if _, isUnreachable := errors.AsType[*Unreachable](err); isUnreachable {
 		c.http.CloseIdleConnections() // after a change of the network, each of them would cost another timeout

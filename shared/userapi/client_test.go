@@ -35,6 +35,9 @@ func serve(t *testing.T, routes map[string]http.HandlerFunc) *Client {
 	for pattern, h := range routes {
 		mux.HandleFunc(pattern, h)
 	}
+	if routes[versionRoute] == nil {
+		mux.HandleFunc(versionRoute, answerLevel(NeededLevel))
+	}
 	server := httptest.NewServer(mux)
 	c, err := New(Config{Server: server.URL + "/", Token: "secret", RetryFor: time.Minute})
 	if err != nil {
@@ -345,7 +348,7 @@ func TestProblems(t *testing.T) {
 		io.WriteString(w, `{"jobs": 7`)
 	}
 	var handler http.HandlerFunc
-	c := serve(t, map[string]http.HandlerFunc{"GET /api/v1/version": func(w http.ResponseWriter, r *http.Request) {
+	c := serve(t, map[string]http.HandlerFunc{versionRoute: func(w http.ResponseWriter, r *http.Request) {
 		handler(w, r)
 	}})
 	for _, test := range []struct {

@@ -38,7 +38,7 @@ func TestRetryUsesNewConnection(t *testing.T) {
 
 	roots := x509.NewCertPool()
 	roots.AddCert(server.Certificate())
-	c, err := New(Config{Server: server.URL, RootCAs: roots, RetryFor: time.Minute})
+	c, err := New(Config{Server: server.URL, RootCAs: roots, RetryFor: time.Minute, AcceptsOlderServer: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,8 +77,11 @@ func untrusted(err error) bool {
 	return errors.As(err, &verify) || errors.As(err, &record) || errors.As(err, &host)
 }
 
-// neverSent reports whether there was no connection, so that any request is safe to repeat.
+// neverSent reports whether a request has not left this machine, so that it is safe to repeat.
 func neverSent(err error) bool {
+	if _, isUnchecked := errors.AsType[uncheckedServer](err); isUnchecked {
+		return true
+	}
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"
 }

@@ -24,6 +24,8 @@ import (
 type hosts struct {
 	nodes string // that they list
 	file  string
+	// checksLevels lets clients ask for the levels. Those requests are then among the ones that the hosts have got.
+	checksLevels bool
 
 	mu     sync.Mutex
 	faults map[string]string
@@ -53,6 +55,10 @@ func (h *hosts) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case fault == "foreign":
 		w.Header().Set(failover.ClusterHeader, "theirs")
+	case r.URL.Path == APIPrefix+"/version" && h.checksLevels && fault == "older":
+		answerLevel(NeededLevel-1)(w, r)
+	case r.URL.Path == APIPrefix+"/version" && h.checksLevels:
+		answerLevel(NeededLevel)(w, r)
 	case r.URL.Path == "/link":
 		http.Redirect(w, r, "https://a/file", http.StatusSeeOther)
 	default:
@@ -72,6 +78,7 @@ func (h *hosts) RoundTrip(r *http.Request) (*http.Response, error) {
 func (h *hosts) client(t *testing.T, server string) *Client {
 	c, err := New(Config{
 		Server: server, Token: "secret", HTTPClient: &http.Client{Transport: h}, LearnNodes: true, NodesFile: h.file,
+		AcceptsOlderServer: !h.checksLevels,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ func TestLocalErrorIsNotRetried(t *testing.T) {
 		_, _ = io.Copy(io.Discard, r.Body)
 	}))
 	defer server.Close()
-	c, err := New(Config{Server: server.URL})
+	c, err := New(Config{Server: server.URL, AcceptsOlderServer: true})
 	if err != nil {
 		t.Fatal(err)
 	}

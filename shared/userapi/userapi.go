@@ -521,6 +521,7 @@ type Version struct {
 	Version   string `json:"version"`
 	ClusterID string `json:"clusterId"`
 	Authority string `json:"authority"`
+	Level     uint32 `json:"level"` // the highest feature level that the node's program knows; the cluster's can be lower
 }
 
 // Headers of GET /api/v1/jobs/{id}/logs/{stream}?offset=N. The body is a part of the log from that offset, at most 1

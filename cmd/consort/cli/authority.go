@@ -111,7 +111,7 @@ func (a *App) updateAuthority(ctx context.Context, server string) error {
 		return a.forgetAuthority(server)
 	}
 
-	c, err := a.newClient(userapi.Config{Server: server})
+	c, err := a.newClient(userapi.Config{Server: server, AcceptsOlderServer: true})
 	if err != nil {
 		return err
 	}

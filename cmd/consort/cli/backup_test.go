@@ -19,7 +19,7 @@ func TestFailedBackups(t *testing.T) {
 		want     string
 		files    int
 	}{{false, "nothing was saved", 0}, {true, "is saved, but without 1 files", 1}, {true, "choose another name", 1}} {
-		server := httptest.NewServer(http.HandlerFunc(func(to http.ResponseWriter, _ *http.Request) {
+		server := httptest.NewServer(withVersion(func(to http.ResponseWriter, _ *http.Request) {
 			if w, err := backupfile.NewWriter(to, backupfile.Header{}, strings.NewReader("state")); err == nil && c.finished {
 				w.CountMissing()
 				_ = w.Finish()

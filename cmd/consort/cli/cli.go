@@ -47,6 +47,7 @@ type App struct {
 	quiet                    bool
 	loggedInTo               string  // the server whose stored login is used
 	logEnd                   *logEnd // set once the logs of a job are copied
+	acceptsOlderServer       bool    // the command is one of "consort cluster"
 
 	python *pythonCall // set if the Python package has called the program
 }
@@ -172,7 +173,7 @@ func argumentCount(least, most int) cobra.PositionalArgs {
 // client makes a client from the flags and the environment, or from the call of Python.
 func (a *App) client() (*userapi.Client, error) {
 	if a.python == nil {
-		return a.clientFor(userapi.Config{})
+		return a.clientFor(userapi.Config{AcceptsOlderServer: a.acceptsOlderServer})
 	}
 	cfg, err := a.python.connection()
 	if err != nil {
@@ -338,7 +339,7 @@ If the server cannot be reached, the command prints a message and still succeeds
 		Example: "  consort version\n  consort version -o json",
 		Args:    argumentCount(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.clientFor(userapi.Config{RetryFor: -1})
+			c, err := a.clientFor(userapi.Config{RetryFor: -1, AcceptsOlderServer: true})
 			if err != nil {
 				return err
 			}

@@ -172,7 +172,7 @@ func TestBusyServerIsAskedAgain(t *testing.T) {
 // TestForbiddenSaysWhoMay checks the advice after "forbidden": owners may change their jobs, only operators may manage
 // sites.
 func TestForbiddenSaysWhoMay(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+	server := httptest.NewServer(withVersion(func(rw http.ResponseWriter, _ *http.Request) {
 		rw.Header().Set("Content-Type", "application/problem+json")
 		rw.WriteHeader(http.StatusForbidden)
 		io.WriteString(rw, `{"status":403,"code":"forbidden","detail":"you may not do this"}`)
@@ -193,7 +193,7 @@ func TestForbiddenSaysWhoMay(t *testing.T) {
 
 func TestFollowingALogOutlastsAnOutage(t *testing.T) {
 	var asked int
-	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(withVersion(func(rw http.ResponseWriter, r *http.Request) {
 		switch asked++; {
 		case asked == 1:
 			http.Error(rw, "starting", http.StatusServiceUnavailable)
@@ -227,7 +227,7 @@ func TestFollowingALogGoesOnWithTheNextAttempt(t *testing.T) {
 		{"2", "7", "7", "true", ""},
 	}
 	var asked int
-	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(withVersion(func(rw http.ResponseWriter, r *http.Request) {
 		if r.FormValue("offset") == "" { // the job, which has no parts
 			io.WriteString(rw, "{}")
 			return

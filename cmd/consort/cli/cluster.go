@@ -22,6 +22,9 @@ docs/operators/cluster.md.`,
 		a.clusterStatusCommand(), a.clusterAttentionCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(),
 		a.clusterTransferCommand(), a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand(),
 		a.clusterCheckBackupCommand())
+	for _, sub := range cmd.Commands() { // operators need them during an upgrade
+		sub.PreRun = func(*cobra.Command, []string) { a.acceptsOlderServer = true }
+	}
 	return cmd
 }
 

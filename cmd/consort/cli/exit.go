@@ -76,7 +76,7 @@ func (a *App) reportError(err error) int {
 	if text := err.Error(); text != "" {
 		fmt.Fprintf(a.Err, "consort: %s\n", safeText(text))
 	}
-	for _, line := range adviceFor(err, a.system) {
+	for _, line := range a.adviceFor(err) {
 		fmt.Fprintf(a.Err, "%s\n", safeText(line))
 	}
 	return exitStatus(err)
@@ -124,7 +124,11 @@ func adviseOperator(err error) error {
 }
 
 // adviceFor returns lines that say what the user can do about an error.
-func adviceFor(err error, s system) []string {
+func (a *App) adviceFor(err error) []string {
+	if older, ok := errors.AsType[*userapi.OlderServer](err); ok { // no other advice can help
+		return []string{a.installAdvice(older.Server)}
+	}
+
 	var (
 		lines       []string
 		given       *advice
@@ -135,7 +139,7 @@ func adviceFor(err error, s system) []string {
 		lines = append(lines, given.text)
 	}
 	if errors.As(err, &unreachable) {
-		lines = append(lines, connectionAdvice(unreachable, s))
+		lines = append(lines, connectionAdvice(unreachable, a.system))
 	}
 	if errors.As(err, &problem) {
 		switch {
@@ -174,4 +178,33 @@ func connectionAdvice(u *userapi.Unreachable, s system) string {
 		return noServerAdvice(s)
 	}
 	return "Check that the server is running and that --server or CONSORT_SERVER is correct, then try again."
+}
+
+// installAdvice names the command that installs the client of a server, in the place where the manual's command puts it.
+func (a *App) installAdvice(server string) string {
+	const start = "Ask the operator to upgrade the server, or install the server's own client"
+	programs := server + userapi.ClientPath
+
+	var authority string
+	if named, err := a.serverURL(); err == nil {
+		if saved, _ := a.savedAuthority(named); saved != nil { // a damaged file would have stopped the command
+			authority = a.authorityFile(named)
+		}
+	}
+
+	if a.system == onWindows {
+		download := "curl.exe -fsS"
+		if authority != "" {
+			download += " --cacert " + a.system.quote(authority)
+		}
+		return fmt.Sprintf(`%s, in PowerShell:
+  %s -o "$env:TEMP\consort.exe" %s; if ($?) { Move-Item -Force "$env:TEMP\consort.exe" "$env:LOCALAPPDATA\Microsoft\WindowsApps" }`,
+			start, download, a.system.quote(programs+"windows-amd64"))
+	}
+
+	line := "curl -fsS " + a.system.quote(programs+"install.sh") + " | sh"
+	if authority != "" {
+		line = "(export CURL_CA_BUNDLE=" + a.system.quote(authority) + "; " + line + ")"
+	}
+	return start + ":\n  " + line
 }

@@ -119,7 +119,7 @@ func machineName() string {
 func (a *App) loginInBrowser(ctx context.Context, server string, f loginFlags) (*login, error) {
 	token := rand.Text()
 	sum := sha256.Sum256([]byte(token))
-	c, err := a.newClient(userapi.Config{Server: server})
+	c, err := a.newClient(userapi.Config{Server: server, AcceptsOlderServer: true})
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (a *App) loginInBrowser(ctx context.Context, server string, f loginFlags) (
 
 // waitForLogin waits until the server accepts a token, and returns its user.
 func (a *App) waitForLogin(ctx context.Context, server, token string) (string, error) {
-	c, err := a.newClient(userapi.Config{Server: server, Token: token})
+	c, err := a.newClient(userapi.Config{Server: server, Token: token, AcceptsOlderServer: true})
 	if err != nil {
 		return "", err
 	}
@@ -194,7 +194,7 @@ func (a *App) loginByPassword(ctx context.Context, server string, f loginFlags) 
 	if err != nil {
 		return nil, err
 	}
-	c, err := a.newClient(userapi.Config{Server: server, User: f.user, Password: password})
+	c, err := a.newClient(userapi.Config{Server: server, User: f.user, Password: password, AcceptsOlderServer: true})
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +263,7 @@ func (a *App) revoke(ctx context.Context, server, token string) error {
 	if token == "" {
 		return nil
 	}
-	c, err := a.newClient(userapi.Config{Server: server, Token: token})
+	c, err := a.newClient(userapi.Config{Server: server, Token: token, AcceptsOlderServer: true})
 	if err != nil {
 		return err
 	}

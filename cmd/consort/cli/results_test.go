@@ -55,7 +55,7 @@ func newFolderServer(t *testing.T, tarFault string) *folderServer {
 		}
 		io.WriteString(w, s.names[n])
 	})
-	s.world = &world{t: t, Server: httptest.NewServer(mux)}
+	s.world = &world{t: t, Server: httptest.NewServer(withVersion(mux.ServeHTTP))}
 	t.Cleanup(s.Close)
 	return s
 }

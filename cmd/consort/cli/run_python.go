@@ -74,7 +74,7 @@ func (a *App) answerPython(ctx context.Context) error {
 	inner.python = call
 
 	if err := inner.newScriptRun().runForPython(ctx); err != nil {
-		lines := append([]string{err.Error()}, adviceFor(err, a.system)...)
+		lines := append([]string{err.Error()}, a.adviceFor(err)...)
 		call.answer.Error = strings.Join(lines, "\n")
 		call.answer.Kind = kindOfError(err)
 		call.answer.Problem, _ = errors.AsType[*userapi.Problem](err)

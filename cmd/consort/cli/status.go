@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -101,6 +102,9 @@ func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) err
 		project.OverlookDeleted()
 	}
 	facts, unasked := a.askAbout(ctx, project)
+	if _, isOlder := errors.AsType[*userapi.OlderServer](unasked); isOlder {
+		return unasked
+	}
 	report := project.Report(ctx, disk, facts, a.statusShell())
 	if ctx.Err() != nil {
 		return ctx.Err()

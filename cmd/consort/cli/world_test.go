@@ -88,9 +88,7 @@ func newWorld(t *testing.T) *world {
 	})
 	accountRoutes(mux)
 	whyRoutes(mux)
-	mux.HandleFunc("GET /api/v1/version", func(rw http.ResponseWriter, _ *http.Request) {
-		reply(rw, userapi.Version{Version: "2.0.0", ClusterID: "c1", Authority: "https://c1.example"})
-	})
+	mux.HandleFunc(versionRoute, answerVersion)
 	mux.HandleFunc("GET /api/v1/definitions", func(rw http.ResponseWriter, _ *http.Request) {
 		reply(rw, userapi.DefinitionList{Definitions: []userapi.DefinitionSummary{{Name: "fold", Version: "1.2",
 			Title: "Phase folding", Published: at(0)}}, Problems: []string{"bad/definition.toml:3: name: is missing"}})
@@ -132,6 +130,20 @@ func newWorld(t *testing.T) *world {
 	defer w.mu.Unlock()
 	w.jobs = w.someJobs()
 	return w
+}
+
+const versionRoute = "GET /api/v1/version"
+
+func answerVersion(rw http.ResponseWriter, _ *http.Request) {
+	reply(rw, userapi.Version{Version: "2.0.0", ClusterID: "c1", Authority: "https://c1.example", Level: userapi.NeededLevel})
+}
+
+// withVersion makes a handler look like a server that the client supports.
+func withVersion(others http.HandlerFunc) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc(versionRoute, answerVersion)
+	mux.Handle("/", others)
+	return mux
 }
 
 func (w *world) result(id, file, text string) userapi.Result {

@@ -5,6 +5,7 @@ import (
 
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
+	"consort/coordinator/command"
 	"consort/shared/userapi"
 )
 
@@ -27,7 +28,7 @@ func (h *Handlers) clusterRoutes() []*route.Route {
 
 func (h *Handlers) getVersion(c *fiber.Ctx) error {
 	id, authority := h.Cluster()
-	return c.JSON(userapi.Version{Version: h.Version, ClusterID: id, Authority: authority})
+	return c.JSON(userapi.Version{Version: h.Version, ClusterID: id, Authority: authority, Level: command.KnownLevel})
 }
 
 func (h *Handlers) getCluster(c *fiber.Ctx) error {
