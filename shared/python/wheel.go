@@ -25,8 +25,8 @@ const Path = "/python"
 //go:embed pyproject.toml src/consort/*.py src/consort/py.typed
 var sources embed.FS
 
-// released has the wheels of releases, byte for byte. Scripts name their addresses, and may pin their hashes. A newer
-// wheel cannot take such an address, because pip compares the version in it with the name of the file.
+// released has the wheel of the last release, byte for byte. Scripts name its address, and may pin its hash. A newer
+// wheel cannot take that address, because pip compares the version in it with the name of the file.
 //
 //go:embed released/*.whl
 var released embed.FS

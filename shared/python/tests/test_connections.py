@@ -32,6 +32,7 @@ def test_retry_uses_new_connection(monkeypatch):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         connection = _http.Connection(f"http://127.0.0.1:{server.server_port}", MINUTES)
+        connection._checked.add(connection.server)
         with concurrent.futures.ThreadPoolExecutor(OPEN) as pool:
             list(pool.map(connection.get, ["/before"] * OPEN))
 

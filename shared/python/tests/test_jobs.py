@@ -126,7 +126,7 @@ def test_ctrl_c_ends_only_the_wait(proxy, endless):
     is_waiting, was_sent = threading.Event(), threading.Event()
 
     def hold(answer):
-        if len(proxy.requests) >= 3:  # after the account and the job
+        if len(proxy.requests) >= 4:  # after the version, the account and the job
             is_waiting.set()
             was_sent.wait(MINUTES)
 

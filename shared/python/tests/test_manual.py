@@ -10,9 +10,12 @@ from pathlib import Path
 
 import nbclient
 import nbformat
+import pytest
 import requests
-from conftest import MINUTES, REPOSITORY, SERVER, SUNSPOTS, recipe
+from conftest import MINUTES, REPOSITORY, SERVER, SUNSPOTS, Forward, Proxy, recipe
 from traitlets.config import Config
+
+import consort
 
 ROWS = int(os.environ.get("CONSORT_NOTEBOOK_ROWS", "3"))  # the notebook has 200
 
@@ -108,11 +111,38 @@ def test_address_of_a_released_wheel_and_upgrade():
     install = [sys.executable, "-m", "pip", "install", "--no-deps", "--upgrade", "--target", "packages"]
     program = "import consort; print(consort.connect()['probe'](text='ran')['answer'].text(), consort.__file__)"
     current = requests.get(SERVER + "/python").text.split()[-1]
-    for address in (SERVER + "/python/consort_client-1.0-py3-none-any.whl", current):
+    for address in (SERVER + "/python/consort_client-1.7-py3-none-any.whl", current):
         version = address.split("-")[-4]
         assert f"-{version}" in run(*install, address).stdout.split("Successfully installed")[1]
         out = run(sys.executable, "-c", program, PYTHONPATH="packages").stdout
         assert "ran" in out and "packages/consort" in out
+
+
+def test_older_server_names_its_package(proxy: Proxy) -> None:
+    wheel = "/python/consort_client-1.7-py3-none-any.whl"
+
+    def as_older_server(answer: Forward) -> None:
+        if answer.path == "/api/v1/version":
+            answer.body = b'{"version": "ebcfe110"}'
+        elif answer.path == "/python":
+            answer.body = f"pip install http://inner.example{wheel}\n".encode()
+
+    proxy.change = as_older_server
+    with pytest.raises(consort.ConsortError, match="'ebcfe110', which is too old") as refusal:
+        consort.connect(proxy.url)
+    assert [target for _, target, _ in proxy.requests] == ["/api/v1/version", "/python"]
+
+    command = str(refusal.value).splitlines()[-1].split()
+    assert command == ["pip", "install", proxy.url + wheel]
+    run(sys.executable, "-m", "venv", "--without-pip", "own")
+    pip = [sys.executable, "-m", "pip", "--python", "own/bin/python"]
+    run(*pip, "install", "--no-deps", requests.get(SERVER + "/python").text.split()[-1])
+    assert "Successfully installed consort-client-1.7" in run(*pip, *command[1:], "--no-deps").stdout.replace("_", "-")
+
+
+def test_level_is_checked_once(proxy: Proxy) -> None:
+    assert "probe" in list(consort.connect(proxy.url))
+    assert [target for _, target, _ in proxy.requests].count("/api/v1/version") == 1
 
 
 def test_pyvo():

@@ -217,7 +217,7 @@ def test_advice(c, monkeypatch, tmp_path):
     old.write_text(f"#!/bin/sh\nexec {PROGRAM} unknown\n")
     old.chmod(0o755)
     monkeypatch.setenv("PATH", "")
-    for program, text in (("", "neither in PATH"), (old, "too old")):
+    for program, text in (("", "neither in PATH"), (old, "returned no result")):
         monkeypatch.setenv("CONSORT_PROGRAM", str(program))
         with pytest.raises(consort.ConsortError, match=f"(?s){text}.*{SERVER}/client/install.sh"):
             c.run("fit.sh")

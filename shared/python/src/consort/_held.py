@@ -83,15 +83,14 @@ def send_folder(connection: Connection, definition: str, folder: Upload, holder:
     sums = {name: content.sha256() for name, content in folder.members.items() if not name.endswith("/")}
     lines = "".join(f"{sums.get(name, '-')} {content.size} {name}\n" for name, content in folder.members.items())
     try:
-        _send_batch(connection, holder, {})  # an older server lacks the route
         files = missing(connection, holder, {sha256: folder.members[name] for name, sha256 in sums.items()})
         size = sum(map(len, files.values()))
         _check_room(connection, definition, needed + size)  # the files count until the job has the folder
     except Refused as error:
-        if error.status not in (404, 405) and error.code not in ("feature-level", "over-limit"):
+        if error.code != "over-limit":
             raise
         release(connection, holder)
-        why = "resuming needs twice its size in quota" if error.code == "over-limit" else "the server is too old"
+        why = "resuming needs twice its size in quota"
         warn([f"{folder.name} is uploaded in one request, which cannot be resumed: {why}"])
         return folder
 

@@ -22,6 +22,7 @@ from ._errors import ConsortError, LoginError, Refused, Unreachable, warn
 from ._nodes import NODES_HEADER, Nodes
 
 API = "/api/v1"
+_NEEDED_LEVEL = 15  # of the server's program; see NeededLevel in shared/userapi
 _CONNECT_SECONDS = 10
 _STALL_SECONDS = 75  # without any data
 _TEMPORARY = (408, 429, 502, 503, 504)
@@ -73,6 +74,7 @@ class Connection:
         self._ca = ca or _authority.saved_file(server)
         self._authority = _authority.read(self._ca) if self._ca else ""
         self._nodes = Nodes(server, self._authority)
+        self._checked: set[str] = set()  # the nodes that have the needed level
         self._overrides_patch = False  # a proxy refuses that method
         self._open_session()
         _connections[self.id] = self
@@ -169,6 +171,7 @@ class Connection:
         for tries in itertools.count(1):
             node = self._nodes.current
             try:
+                self._check_level(node)
                 return self._send_once(method, node, target, read, options)
             except OnItsWay as error:
                 if not is_announced:
@@ -185,6 +188,31 @@ class Connection:
                     raise final from None
             time.sleep(pause)
         raise AssertionError("the loop has no end")
+
+    def _check_level(self, node: str) -> None:
+        """Refuse an older server, which would ignore a part of what is asked. During an upgrade, the nodes differ."""
+        if node in self._checked:
+            return
+        found = self._send_once("GET", node, path("version"), read_json, {})
+        if found.get("level", 0) < _NEEDED_LEVEL:
+            raise ConsortError(
+                f"the server {node} runs version {found.get('version')!r}, which is too old for this package. Ask the "
+                f"operator to upgrade the server, or install the server's own package and restart Python:\n"
+                f"  {self._install_command(node)}"
+            )
+        self._checked.add(node)
+
+    def _install_command(self, node: str) -> str:
+        """With the address of a wheel, pip also replaces a newer version."""
+        try:
+            page = self._send_once("GET", node, "/python", read_body, {})
+        except Refused:
+            page = b""
+        wheel = re.search(r"/python/consort_client-[\w.-]+\.whl", page.decode(errors="replace"), re.ASCII)
+        if not wheel:
+            return f"see {node}/programs"
+        authority = f'--cert "{self._ca}" ' if self._ca else ""
+        return f"pip install {authority}{node}{wheel[0]}"
 
     def _send_once(
         self, method: str, node: str, target: str, read: Callable[[requests.Response], T], options: Json

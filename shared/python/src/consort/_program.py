@@ -46,12 +46,11 @@ def call(connection: Connection, request: Json, directory: str, say: Callable[[s
     data = json.dumps(request | login, ensure_ascii=False).encode()
     status, output = _execute(program, data, directory, say)
 
-    if status == 2 and not output:  # wrong usage
-        raise ConsortError(f"{program} is too old to run scripts for Python. {_how_to_install(connection.server)}")
     try:
         answer: Json = json.loads(output)
     except ValueError:
-        raise ConsortError(f"{program} exited with status {status} and returned no result") from None
+        problem = f"{program} exited with status {status} and returned no result"
+        raise ConsortError(f"{problem}. {_how_to_install(connection.server)}") from None
     if "error" in answer:
         raise _error(request, answer)
     return answer
@@ -91,7 +90,7 @@ def _execute(program: str, data: bytes, directory: str, say: Callable[[str], Non
         )
         assert process.stdin and process.stderr
         try:
-            with contextlib.suppress(OSError), process.stdin:  # an old program reads nothing
+            with contextlib.suppress(OSError), process.stdin:  # its answer says why it has ended
                 process.stdin.write(data)
             for line in process.stderr:
                 say(line.decode(errors="replace").rstrip())

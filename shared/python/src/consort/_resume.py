@@ -35,10 +35,9 @@ def send(connection: Connection, name: str, kind: str, content: Content, advance
     try:
         sender.begin()
     except Refused as error:
-        # An older server lacks the route. And a file that the user has already needs no space.
-        if error.status not in (404, 405) and error.code not in ("feature-level", "over-limit"):
+        if error.code != "over-limit":  # a file that the user has already needs no space
             raise
-        why = "your quota has no space for it as a new file" if error.code == "over-limit" else "the server is too old"
+        why = "your quota has no space for it as a new file"
         warn([f"{name} is uploaded in one request, which cannot be resumed: {why}"])
         return None
     return sender.run()

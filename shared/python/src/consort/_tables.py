@@ -65,7 +65,7 @@ def read_like_server(data: bytes, name: str, content_type: str, ask_server: Call
             return read(data, name, content_type, **declared)
     try:
         found = ask_server()
-    except Refused as refusal:  # it is too old, or the table is too large or irregular
+    except Refused as refusal:  # the table is too large or irregular
         table = read(data, name, content_type)
         warn([f"{name}: astropy guessed the layout, because the server could not read the table: {refusal}"])
         return table

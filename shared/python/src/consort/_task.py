@@ -165,7 +165,7 @@ class Task(concurrent.futures.Future[Any]):
         raise KeyError(f"{self._code_name()} has no result {name!r}; {suggestion(name, names)}")
 
     def _code_name(self) -> str:
-        """Return the name that people know. An older server has only the stored name of a script, NAME--OWNER."""
+        """Return the name that people know. The stored name of a script is NAME--OWNER."""
         return str(self._info.get("script") or self._info["definition"].partition("--")[0])
 
     def _status(self) -> Status:
