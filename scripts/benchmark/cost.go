@@ -40,12 +40,6 @@ func costsInTurns(rounds int, works ...func() (cost, error)) ([]cost, error) {
 	return medians, nil
 }
 
-// addTarget adds a time, the release's time, and their ratio with its target.
-func (t *table) addTarget(figure string, today, released time.Duration, atMost float64) {
-	ratio := fmt.Sprintf("%.2f; target: at most %g", float64(today)/float64(released), atMost)
-	t.add(row{figure, ms(today), ms(released) + " by " + release, ratio})
-}
-
 // measureTrivialRows measures jobs that do nearly nothing, on two slots.
 func measureTrivialRows(ctx context.Context, b *bench) error {
 	const slots = 2
@@ -55,10 +49,9 @@ func measureTrivialRows(ctx context.Context, b *bench) error {
 		return err
 	}
 
-	return b.withCostSites(ctx, slots, func(sites [2]*costSite) error {
+	return b.withCostSite(ctx, slots, func(site *costSite) error {
 		medians, err := costsInTurns(choose(b.quick, 1, 3),
-			func() (cost, error) { return sites[0].sweep(ctx, "trivial", rows) },
-			func() (cost, error) { return sites[1].sweep(ctx, "trivial", rows) },
+			func() (cost, error) { return site.sweep(ctx, "trivial", rows) },
 			func() (cost, error) { return hq.run(ctx, b, trivialLine, rows, slots) },
 			func() (cost, error) { return runWithXargs(ctx, b, trivialLine, rows, slots) })
 		if err != nil {
@@ -67,15 +60,12 @@ func measureTrivialRows(ctx context.Context, b *bench) error {
 
 		cpu := func(c cost) time.Duration { return c.cpu / time.Duration(rows) }
 		perSecond := func(c cost) string { return rate(float64(rows) / c.wall.Seconds()) }
-		today := medians[0]
-		b.table.addTarget("CPU time for each trivial row", cpu(today), cpu(medians[1]), 0.6)
+		own := medians[0]
 		for i, peer := range []string{"HyperQueue", "xargs, bwrap and sync"} {
-			addMultiple(&b.table, "CPU time for each trivial row; ceiling: "+peer, cpu(today), cpu(medians[i+2]), ms)
-		}
-		for i, peer := range []string{release, "HyperQueue", "xargs, bwrap and sync"} {
 			other := medians[i+1]
-			b.table.addWithCeiling("trivial rows, 2 slots", perSecond(today), perSecond(other)+" by "+peer,
-				other.wall.Seconds()/today.wall.Seconds())
+			addMultiple(&b.table, "CPU time for each trivial row; ceiling: "+peer, cpu(own), cpu(other), ms)
+			b.table.addWithCeiling("trivial rows, 2 slots", perSecond(own), perSecond(other)+" by "+peer,
+				other.wall.Seconds()/own.wall.Seconds())
 		}
 		return nil
 	})
@@ -90,10 +80,9 @@ func measureSlotUse(ctx context.Context, b *bench) error {
 		return err
 	}
 
-	return b.withCostSites(ctx, slots, func(sites [2]*costSite) error {
+	return b.withCostSite(ctx, slots, func(site *costSite) error {
 		medians, err := costsInTurns(1,
-			func() (cost, error) { return sites[0].sweep(ctx, "second", rows) },
-			func() (cost, error) { return sites[1].sweep(ctx, "second", rows) },
+			func() (cost, error) { return site.sweep(ctx, "second", rows) },
 			func() (cost, error) { return hq.run(ctx, b, secondLine, rows, slots) })
 		if err != nil {
 			return err
@@ -103,8 +92,7 @@ func measureSlotUse(ctx context.Context, b *bench) error {
 		b.table.add(row{
 			figure:  fmt.Sprintf("%d jobs of 1 s on %d slots, share of the ideal", rows, slots),
 			value:   share(medians[0]),
-			ceiling: fmt.Sprintf("%s by %s, %s by HyperQueue", share(medians[1]), release, share(medians[2])),
-			ratio:   "target for 200 jobs: at least 0.9",
+			ceiling: share(medians[1]) + " by HyperQueue",
 		})
 		return nil
 	})
@@ -119,26 +107,21 @@ func measureLargeJob(ctx context.Context, b *bench) error {
 	}
 	input := filepath.Join(dir, "000001.dat")
 
-	var all [2]costs
+	var all costs
 	for range choose(b.quick, 1, 3) {
-		err := b.withCostSites(ctx, 2, func(sites [2]*costSite) error { // new servers, which do not have the input
-			for i, s := range sites {
-				used, err := s.runLargeJob(ctx, input)
-				if err != nil {
-					return err
-				}
-				all[i] = append(all[i], used)
-			}
-			return nil
+		err := b.withCostSite(ctx, 2, func(site *costSite) error { // a new server, which does not have the input
+			used, err := site.runLargeJob(ctx, input)
+			all = append(all, used)
+			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
 
-	today, released := all[0].median(), all[1].median()
-	b.table.addTarget("job with "+decimalBytes(size)+" in and out", today.wall, released.wall, 0.7)
-	addMultiple(&b.table, "its CPU time; ceiling: "+release, today.cpu, released.cpu, ms)
+	median := all.median()
+	b.table.addFigure("job with "+decimalBytes(size)+" in and out", ms(median.wall))
+	b.table.addFigure("its CPU time", ms(median.cpu))
 	return nil
 }
 
@@ -159,18 +142,11 @@ func (s *costSite) runLargeJob(ctx context.Context, input string) (cost, error) 
 
 // measureHelp measures the start of the client, which each step of a pipeline pays.
 func measureHelp(ctx context.Context, b *bench) error {
-	builds, err := b.builds(ctx)
+	help := func() (cost, error) { return costOfCommand(ctx, b.dir, nil, filepath.Join(b.bin, "consort"), "--help") }
+	medians, err := costsInTurns(choose(b.quick, 21, 51), help)
 	if err != nil {
 		return err
 	}
-	help := func(bin string) func() (cost, error) {
-		return func() (cost, error) { return costOfCommand(ctx, b.dir, nil, filepath.Join(bin, "consort"), "--help") }
-	}
-
-	medians, err := costsInTurns(choose(b.quick, 21, 51), help(builds[0]), help(builds[1]))
-	if err != nil {
-		return err
-	}
-	b.table.addTarget("consort --help", medians[0].wall, medians[1].wall, 0.4)
+	b.table.addFigure("consort --help", ms(medians[0].wall))
 	return nil
 }

@@ -33,43 +33,30 @@ func (t tally) show(rows int) string {
 
 // measureCalls counts the programs and the syncs of the server and its jobs.
 func measureCalls(ctx context.Context, b *bench) error {
-	builds, err := b.builds(ctx)
+	rows := choose(b.quick, 20, 50)
+	trace, err := b.traceRows(ctx, rows)
 	if err != nil {
 		return err
 	}
 
-	rows := choose(b.quick, 20, 50)
-	var programs, syncs [2]tally
-	for i, bin := range builds {
-		trace, err := b.traceRows(ctx, bin, rows)
-		if err != nil {
-			return err
-		}
-		programs[i], syncs[i] = countCalls(trace)
+	add := func(figure string, counts tally) {
+		b.table.addFigure(figure+" for each row", fmt.Sprintf("%.1f", counts.perRow(rows)))
+		b.table.addFigure("their parts", counts.show(rows))
 	}
-
-	add := func(figure string, counts [2]tally, atMost int) {
-		b.table.add(row{
-			figure:  figure + " for each row",
-			value:   fmt.Sprintf("%.1f", counts[0].perRow(rows)),
-			ceiling: fmt.Sprintf("%.1f by %s", counts[1].perRow(rows), release),
-			ratio:   fmt.Sprint("target: at most ", atMost),
-		})
-		b.table.add(row{figure: "their parts", value: counts[0].show(rows), ceiling: counts[1].show(rows)})
-	}
-	add("programs", programs, 6)
-	add("syncs", syncs, 16)
+	programs, syncs := countCalls(trace)
+	add("programs", programs)
+	add("syncs", syncs)
 	return nil
 }
 
 // traceRows returns the successful calls during a sweep of trivial rows.
-func (b *bench) traceRows(ctx context.Context, bin string, rows int) (_ string, err error) {
+func (b *bench) traceRows(ctx context.Context, rows int) (_ string, err error) {
 	dir, err := b.scratch("trace")
 	if err != nil {
 		return "", err
 	}
 	file := filepath.Join(dir, "calls")
-	s, err := b.startCostSite(ctx, bin, 2, "strace", "--daemonize", "--follow-forks", "--seccomp-bpf", "--successful-only",
+	s, err := b.startCostSite(ctx, 2, "strace", "--daemonize", "--follow-forks", "--seccomp-bpf", "--successful-only",
 		"--decode-fds=path", "--decode-pids=comm", "--signal=none", "--output="+file,
 		"--trace=execve,execveat,fsync,fdatasync,msync,sync,syncfs,sync_file_range")
 	if err != nil {

@@ -11,39 +11,6 @@ import (
 	"time"
 )
 
-// release is the commit that the targets of section cost refer to.
-const release = "d4ded39b"
-
-// builds returns the directories of today's programs and of the release's, in this order.
-func (b *bench) builds(ctx context.Context) (_ [2]string, err error) {
-	if b.releaseBin == "" {
-		if b.releaseBin, err = b.buildRelease(ctx); err != nil {
-			return [2]string{}, fmt.Errorf("build %s, or name its programs with --release-bin: %w", release, err)
-		}
-	}
-	released, err := filepath.Abs(b.releaseBin)
-	return [2]string{b.bin, released}, err
-}
-
-// buildRelease uses the flags of scripts/bench. Go keeps the cached programs unless the compiler or GOFLAGS changed.
-func (b *bench) buildRelease(ctx context.Context) (string, error) {
-	const script = `git archive --output "$1/source.tar" "$0"; cd "$1"; tar -xf source.tar
-		CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X consort/shared/telemetry.version=$0" -o "$2/" ./cmd/...`
-
-	source, err := b.scratch("release")
-	if err != nil {
-		return "", err
-	}
-	bin, err := filepath.Abs(filepath.Join(".cache", "release-"+release))
-	if err != nil {
-		return "", err
-	}
-	if _, err := commandOutput(ctx, "", nil, "sh", "-ec", script, release, source, bin); err != nil {
-		return "", err
-	}
-	return bin, nil
-}
-
 // costCode is a definition with a name, its parameter or input, and a line of the shell that writes out.txt.
 const costCode = `format = 2
 name = %q
@@ -68,7 +35,7 @@ var costCodes = []struct{ name, takes, line string }{
 	{"large", `input = [{ name = "in", file = "in.txt" }]`, "cat in.txt >out.txt; echo x >>out.txt"},
 }
 
-// costSite is "consort dev" of one build, with the costCodes.
+// costSite is "consort dev" with the costCodes.
 type costSite struct {
 	*server
 	program string
@@ -77,7 +44,7 @@ type costSite struct {
 }
 
 // startCostSite starts a server behind the words of a launcher, and runs a few rows that are not measured.
-func (b *bench) startCostSite(ctx context.Context, bin string, slots int, launcher ...string) (*costSite, error) {
+func (b *bench) startCostSite(ctx context.Context, slots int, launcher ...string) (*costSite, error) {
 	home, err := b.scratch("cost")
 	if err != nil {
 		return nil, err
@@ -87,7 +54,7 @@ func (b *bench) startCostSite(ctx context.Context, bin string, slots int, launch
 		return nil, err
 	}
 
-	s := &costSite{program: filepath.Join(bin, "consort"), home: home}
+	s := &costSite{program: filepath.Join(b.bin, "consort"), home: home}
 	data := filepath.Join(home, "data")
 	args := devArguments(data, "--definitions", codes)
 	enrolling, err := startServer(home, s.program, args...)
@@ -125,25 +92,19 @@ func writeCostCodes(dir string) error {
 	return nil
 }
 
-// withCostSites calls measure with a server of today's programs and a server of the release.
-func (b *bench) withCostSites(ctx context.Context, slots int, measure func([2]*costSite) error) (err error) {
-	builds, err := b.builds(ctx)
-	if err != nil {
-		return err
-	}
+// withCostSite calls measure with a new server.
+func (b *bench) withCostSite(ctx context.Context, slots int, measure func(*costSite) error) (err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-
-	var sites [2]*costSite
-	for i, bin := range builds {
-		if sites[i], err = b.startCostSite(ctx, bin, slots, self, reaperCommand); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, sites[i].stop(), os.RemoveAll(sites[i].home)) }()
+	site, err := b.startCostSite(ctx, slots, self, reaperCommand)
+	if err != nil {
+		return err
 	}
-	return measure(sites)
+	defer func() { err = errors.Join(err, site.stop(), os.RemoveAll(site.home)) }()
+
+	return measure(site)
 }
 
 // shell runs lines in which $0 is the client. The cost includes the server's clean-up, but the wall time does not.

@@ -57,8 +57,7 @@ func compareBusySites(ctx context.Context, b *bench, w work) error {
 		if c.big != nil && c.big.isComplete() && c.big.took < best.took {
 			best = c.big
 		}
-		target := best.took*5/4 + 30*time.Second
-		alone := fmt.Sprintf("%s at %s alone; target %s", seconds(best.took), best.sites[0].name, seconds(target))
+		alone := fmt.Sprintf("%s at %s alone", seconds(best.took), best.sites[0].name)
 		b.table.addWithCeiling(fmt.Sprintf("%v; %s", w, c.name), c.both.summary(), alone,
 			c.both.took.Seconds()/best.took.Seconds())
 	}

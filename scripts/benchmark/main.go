@@ -18,11 +18,10 @@ import (
 
 // bench is one run.
 type bench struct {
-	bin        string // directory of the programs
-	releaseBin string // directory of the programs that section cost compares with; empty: not built yet
-	dir        string // for all data
-	quick      bool   // measure for a shorter time, with less data
-	table      table
+	bin   string // directory of the programs
+	dir   string // for all data
+	quick bool   // measure for a shorter time, with less data
+	table table
 }
 
 // section is a group of measurements.
@@ -67,11 +66,11 @@ var sections = []section{
 	{"status", "the client's records and consort status with 10,000 jobs, compared with 1,000", measureStatus},
 	{"study", "the record and the crate of a job that has gathered 10,000 rows, compared with 1,000", measureStudy},
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
-	{"cost/rows", "CPU time and rate of trivial rows, compared with the release, HyperQueue and xargs", measureTrivialRows},
-	{"cost/calls", "programs and syncs for each trivial row, compared with the release", measureCalls},
-	{"cost/slots", "200 jobs of 1 s on 20 slots, compared with the ideal, the release and HyperQueue", measureSlotUse},
-	{"cost/large", "a job with 500 MB of input and of output, compared with the release", measureLargeJob},
-	{"cost/help", "consort --help, compared with the release", measureHelp},
+	{"cost/rows", "CPU time and rate of trivial rows, compared with HyperQueue and xargs", measureTrivialRows},
+	{"cost/calls", "programs and syncs for each trivial row", measureCalls},
+	{"cost/slots", "200 jobs of 1 s on 20 slots, compared with the ideal and HyperQueue", measureSlotUse},
+	{"cost/large", "a job with 500 MB of input and of output", measureLargeJob},
+	{"cost/help", "the time of consort --help", measureHelp},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},
 	{"far", "files over lines of 100 and 250 ms, compared with OpenSSH sftp and rsync", measureFar},
@@ -83,7 +82,7 @@ var sections = []section{
 	{"cluster", "creates and reads of jobs with three nodes", measureCluster},
 	{"copies", "upload of outputs with three nodes, compared with one", measureCopies},
 	{"prov", "lineage queries with two million files", measureProvenance},
-	{"reports", "pages of operators with a million jobs and 2,000 sites, and the cost of the sums", measureReports},
+	{"reports", "pages of operators with a million jobs and 2,000 sites", measureReports},
 	{"opus", "import of 100,000 jobs of OPUS, compared with 10,000", measureOpus},
 	{"idle", "memory of an idle agent, and how fast waiting clients are answered", measureIdle},
 }
@@ -116,13 +115,11 @@ func run() error {
 	var root string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&b.bin, "bin", "bin", "`directory` of consort and consort-agent")
-	flags.StringVar(&b.releaseBin, "release-bin", "",
-		"`directory` of the programs that section cost compares with (default: a build of "+release+")")
 	flags.StringVar(&root, "dir", "",
 		"`directory` for the data, on the disk to measure (default: the temporary directory)")
 	flags.BoolVar(&b.quick, "quick", false, "measure for a shorter time, with at most 100,000 jobs")
 	flags.Usage = func() {
-		fmt.Fprintln(flags.Output(), "usage: scripts/bench [--quick] [--dir DIR] [--bin DIR] [--release-bin DIR] [SECTION…]")
+		fmt.Fprintln(flags.Output(), "usage: scripts/bench [--quick] [--dir DIR] [--bin DIR] [SECTION…]")
 		fmt.Fprintln(flags.Output(), "\nsections, all by default:")
 		for _, s := range sections {
 			fmt.Fprintf(flags.Output(), "  %-17s %s\n", s.name, s.about)

@@ -74,7 +74,7 @@ func compareObservation(ctx context.Context, b *bench, observed, ignored readsPr
 			return err
 		}
 	}
-	addMultiple(&b.table, "consort run with 1,000 files, median; ceiling: reads not observed (at most 1.1)",
+	addMultiple(&b.table, "consort run with 1,000 files, median; ceiling: reads not observed",
 		with.quantile(0.5), without.quantile(0.5), ms)
 	return nil
 }
@@ -109,7 +109,7 @@ func compareGrowth(ctx context.Context, b *bench, large, small projectSize) erro
 		}
 	}
 
-	what := fmt.Sprintf("%s; ceiling: %s (at most 12)", large, small)
+	what := fmt.Sprintf("%s; ceiling: %s", large, small)
 	addMultiple(&b.table, "time of "+what, took[0], took[1], ms)
 	addMultiple(&b.table, "stored bytes of "+what, stored[0], stored[1], func(n int64) string { return fmt.Sprint(n) })
 	return nil

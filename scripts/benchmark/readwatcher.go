@@ -64,11 +64,11 @@ func measureWatcher(ctx context.Context, b *bench) error {
 				return err
 			}
 			figure := fmt.Sprintf("%s reads 100,000 files, %s", job.name, cores.name)
-			addMultiple(&b.table, figure+", median; ceiling: no watcher (at most 1.1)", with.quantile(0.5), without.quantile(0.5), ms)
+			addMultiple(&b.table, figure+", median; ceiling: no watcher", with.quantile(0.5), without.quantile(0.5), ms)
 			addMultiple(&b.table, figure+", fastest", with.quantile(0), without.quantile(0), ms)
 		}
 	}
-	addMultiple(&b.table, "the watcher's peak memory (at most 1)", a.peakMemory, 15<<20, mib)
+	b.table.addFigure("the watcher's peak memory", mib(a.peakMemory))
 	return nil
 }
 

@@ -21,7 +21,7 @@ const (
 	reportGroups = 20
 )
 
-// measureReports measures the pages of operators in a large federation, and what the sums of use cost.
+// measureReports measures the pages of operators in a large federation.
 func measureReports(ctx context.Context, b *bench) error {
 	f, err := b.newFolder(ctx, "reports")
 	if err != nil {
@@ -35,10 +35,7 @@ func measureReports(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(measureReportPages(ctx, b, s, jobs), s.stop()); err != nil {
-		return err
-	}
-	return measureCounting(ctx, b)
+	return errors.Join(measureReportPages(ctx, b, s, jobs), s.stop())
 }
 
 // federationCommands returns the commands that add sites, groups and users.
@@ -127,56 +124,4 @@ func measureReportPages(ctx context.Context, b *bench, s *server, jobs int) erro
 		})
 	}
 	return nil
-}
-
-// measureCounting compares the CPU time for the sums with what coordinator and agent need for a whole job.
-func measureCounting(ctx context.Context, b *bench) error {
-	without, err := applyJobs(b, command.LevelFirstRelease)
-	if err != nil {
-		return err
-	}
-	with, err := applyJobs(b, command.LevelSecondRelease)
-	if err != nil {
-		return err
-	}
-	s, err := b.startManySlots("counting")
-	if err != nil {
-		return err
-	}
-	jobs := choose(b.quick, 200, 1000)
-	before, _ := s.cpu()
-	if _, err = runJobs(ctx, s, jobs); err == nil {
-		after, _ := s.cpu()
-		whole := (after - before) / time.Duration(jobs)
-		share := float64(with-without) / float64(whole)
-		b.table.add(row{
-			figure: "the sums, of the CPU time of a job",
-			value:  fmt.Sprintf("%.1f %% (%s of %s)", 100*share, ms(with-without), ms(whole)),
-		})
-	}
-	return errors.Join(err, s.stop())
-}
-
-// applyJobs returns the CPU time that a state of a feature level needs for a job.
-func applyJobs(b *bench, level uint32) (time.Duration, error) {
-	dir, err := b.scratch("sums")
-	if err != nil {
-		return 0, err
-	}
-	l, err := openStateWriter(filepath.Join(dir, "state"))
-	if err != nil {
-		return 0, err
-	}
-	add := func(bodies ...proto.Message) {
-		for i := 0; i < len(bodies) && err == nil; i++ {
-			err = l.add(command.New("", bodies[i]))
-		}
-	}
-	add(append(federationCommands(), &command.FeatureLevel{Level: level})...)
-	jobs, before := choose(b.quick, 20_000, 200_000), ownCPU()
-	for n := range jobs {
-		add(jobCommands(n, "1", l.digest, time.Minute)...)
-	}
-	err = errors.Join(err, l.store.Close())
-	return (ownCPU() - before) / time.Duration(jobs), err
 }
