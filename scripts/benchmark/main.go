@@ -132,6 +132,9 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	if err := useOrdinaryEnvironment(); err != nil {
+		return err
+	}
 	if b.bin, err = filepath.Abs(b.bin); err != nil {
 		return err
 	}
