@@ -561,9 +561,6 @@ func anchors(page string) []string {
 		name := strings.ReplaceAll(strings.ToLower(m[1]), " ", "-")
 		all = append(all, dropped.ReplaceAllString(name, ""))
 	}
-	for _, m := range regexp.MustCompile(`<a id="([\w-]+)"></a>`).FindAllStringSubmatch(page, -1) {
-		all = append(all, m[1])
-	}
 	return all
 }
 

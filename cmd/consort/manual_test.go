@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -12,8 +11,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"consort/shared/testenv"
 )
 
 // TestIndexListsEveryPage checks that readers can find each page from docs/README.md.
@@ -32,43 +29,6 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
-// TestReleasedAddressesWork checks that links to the pages and sections of the last release still lead somewhere.
-func TestReleasedAddressesWork(t *testing.T) {
-	testenv.Need(t, "git")
-	releases := strings.Fields(readPage(t, "scripts/releases"))
-	release := releases[len(releases)-1]
-	git := func(args ...string) string {
-		out, err := exec.Command("git", append([]string{"-C", repository}, args...)...).Output()
-		if err != nil {
-			testenv.Skip(t, "needs a clone with the commit "+release)
-		}
-		return string(out)
-	}
-
-	notSections := regexp.MustCompile("(?ms)^```.*?^```$|^# [^\n]*") // code, and the title
-	for page := range strings.FieldsSeq(git("ls-tree", "-r", "--name-only", release, "docs")) {
-		current := anchors(readPage(t, newPlaceOf(t, page))) // also fails for a missing image or notebook
-		if path.Ext(page) != ".md" {
-			continue
-		}
-		for _, anchor := range anchors(notSections.ReplaceAllString(git("show", release+":"+page), "")) {
-			if !slices.Contains(current, anchor) {
-				t.Errorf(`%s has lost the section #%s; add <a id="%[2]s"></a> where its content is now`, page, anchor)
-			}
-		}
-	}
-}
-
-// newPlaceOf follows the table of redirects.
-func newPlaceOf(t *testing.T, page string) string {
-	for line := range strings.Lines(readPage(t, "coordinator/api/web/helppage/moved.txt")) {
-		if names := strings.Fields(line); "docs/"+names[0]+".md" == page {
-			return "docs/" + names[1] + ".md"
-		}
-	}
-	return page
-}
-
 // TestAnchorsAreUnique checks that each address of a section has one meaning.
 func TestAnchorsAreUnique(t *testing.T) {
 	code := regexp.MustCompile("(?ms)^```.*?^```$")
@@ -79,7 +39,7 @@ func TestAnchorsAreUnique(t *testing.T) {
 		seen := map[string]bool{}
 		for _, anchor := range anchors(code.ReplaceAllString(readPage(t, page), "")) {
 			if seen[anchor] {
-				t.Errorf("%s has #%s twice, want each heading and each anchor once", page, anchor)
+				t.Errorf("%s has #%s twice, want each heading once", page, anchor)
 			}
 			seen[anchor] = true
 		}

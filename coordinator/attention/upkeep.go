@@ -100,7 +100,7 @@ func CertificateLines(node string, all []Certificate, now time.Time) (lines []us
 			continue
 		}
 		line := userapi.Attention{
-			Kind: kindCertificate, Urgency: userapi.Soon, Node: node, Link: help + "a-certificate-ends",
+			Kind: kindCertificate, Urgency: userapi.Soon, Node: node, Link: help + "a-certificate-expires",
 			Title:  fmt.Sprintf("the %s certificate of node %s expires in %s", c.Name, node, roughly(left)),
 			Effect: fmt.Sprintf("From %s, the nodes cannot connect to each other.", dateText(c.End)),
 			Action: "Check the node's log to see why the certificate is not being renewed.",

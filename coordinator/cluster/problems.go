@@ -80,7 +80,7 @@ func nodeProblems(nodes []node) (problems []userapi.Attention) {
 		switch {
 		case n.Damaged:
 			line.Action, line.Link = "Check the node's disk, and replace the node. The node's log names the "+
-				"damaged file.", help+"a-damaged-data-folder"
+				"damaged file.", help+"a-damaged-data-directory"
 		case !n.reachable:
 			line.Action, line.Link = "Start the node, or read the end of its log.", help+"a-node-does-not-answer"
 		case !n.Voter:

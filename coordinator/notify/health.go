@@ -59,7 +59,7 @@ func (s *Service) Attention() []userapi.Attention {
 		return nil
 	}
 	return []userapi.Attention{{
-		Kind: KindMail, Urgency: userapi.Soon, Link: "/help/operators/setup#send-mails",
+		Kind: KindMail, Urgency: userapi.Soon, Link: "/help/operators/setup#send-emails",
 		Title:  "emails cannot be sent",
 		Effect: "Notifications are queued, and are dropped after a day. The last error: " + *failure,
 		Action: "Check the mail server, and [mail] in coordinator.toml.",

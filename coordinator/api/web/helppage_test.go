@@ -96,23 +96,6 @@ func TestEveryPageAndLink(t *testing.T) {
 	}
 }
 
-func TestMovedPagesRedirect(t *testing.T) {
-	v := newVisitor(t)
-	for line := range strings.Lines(filesBelow(t, "helppage", ".txt")["moved.txt"]) {
-		names := strings.Fields(line)
-		if names[0] == "#" {
-			continue
-		}
-		v.open("moved.txt", "/help/"+names[1])
-		for _, old := range []string{"/help/" + names[0], "/help/" + names[0] + ".md"} {
-			a := v.node.Get(old)
-			if got, want := a.Header.Get("Location"), prefix+"/help/"+names[1]; a.Status != 301 || got != want {
-				t.Errorf("%s: status %d and the location %q, want 301 and %q", old, a.Status, got, want)
-			}
-		}
-	}
-}
-
 func TestLinksOfTemplates(t *testing.T) {
 	v := newVisitor(t)
 	links, found := regexp.MustCompile(`href="([^"]*)(/help\b[^"]*)"`), 0

@@ -96,10 +96,6 @@ func (h *Handlers) getFile(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) sendPage(c *fiber.Ctx, file string) error {
-	if newFile, hasMoved := newPlaceOf(file); hasMoved { // without an anchor, so that the browser keeps its own
-		return c.Redirect(addressOf(page.Path(c, "help"), newFile, ""), fiber.StatusMovedPermanently)
-	}
-
 	source, err := readFile(file)
 	if err != nil {
 		return err

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"html"
 	"html/template"
-	"io"
 	"net/url"
 	"path"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/yuin/goldmark/v2/ast"
 	"github.com/yuin/goldmark/v2/extension"
 	"github.com/yuin/goldmark/v2/parser"
-	"github.com/yuin/goldmark/v2/renderer"
 	markdownhtml "github.com/yuin/goldmark/v2/renderer/html"
 	"github.com/yuin/goldmark/v2/text"
 
@@ -68,7 +66,7 @@ func render(source []byte, file, index, server string) (*helpPage, error) {
 	}
 
 	var out strings.Builder
-	if err := newRenderer().Render(&out, source, document); err != nil {
+	if err := markdownhtml.New(markdown.WithTables()).Render(&out, source, document); err != nil {
 		return nil, err
 	}
 	body := out.String()
@@ -84,29 +82,6 @@ func render(source []byte, file, index, server string) (*helpPage, error) {
 		p.IndexURL = index
 	}
 	return p, nil
-}
-
-// anchorLines matches the empty anchors that keep the addresses of renamed or moved sections working.
-var anchorLines = lazyregexp.New(`^(<a id="[\w-]+"></a>\s*)+$`)
-
-// newRenderer returns a renderer that lets paragraphs with only such anchors through, and omits all other HTML.
-func newRenderer() markdownhtml.Renderer {
-	return markdownhtml.New(markdown.WithTables(), markdownhtml.WithNodeRendererDecorator(ast.KindParagraph, keepAnchors))
-}
-
-func keepAnchors(usual markdownhtml.NodeRenderer) markdownhtml.NodeRenderer {
-	return markdownhtml.NodeRendererFunc(
-		func(w io.Writer, source []byte, node ast.Node, entering bool, rc renderer.Context) (ast.WalkStatus, error) {
-			lines := text.NewLines(node.(*ast.Paragraph).Source()).Str(source)
-			if !anchorLines.MatchString(lines) {
-				return usual.Render(w, source, node, entering, rc)
-			}
-			if !entering {
-				return ast.WalkContinue, nil
-			}
-			_, err := io.WriteString(w, lines)
-			return ast.WalkSkipChildren, err
-		})
 }
 
 var codeBlock = lazyregexp.New(`(?s)<pre>.*?</pre>`)

@@ -16,7 +16,6 @@ func TestRender(t *testing.T) {
 		{"users/a.md", "![b](../images/b.png)", `<img src="/p/help/images/b.png" alt="b">`},
 		{"a.md", "[the *first* page](../README.md)", "<p>the <em>first</em> page (README.md in the source of Consort)</p>"},
 		{"a.md", "## `GET /a/{b}`, too\n## GET ab too", `<h2 id="get-ab-too-1">`},
-		{"a.md", "<a id=\"b\"></a><a id=\"c\"></a>\n## D", `<a id="b"></a><a id="c"></a><h2 id="d">`},
 		{"a.md", `<a id="b" onclick="c"></a>`, "raw HTML omitted"},
 		{"a.md", "| a |\n| --: |\n| 1 |", `<td align="right">1</td>`},
 		{"users/a.md", example, "curl https://a&amp;b/p/rest https://a&amp;b/p/sync"},

@@ -79,7 +79,7 @@ func (p *manualPage) readSections(source []byte) {
 			current = &section{page: p, heading: h.Text, anchor: h.ID}
 			p.sections = append(p.sections, current)
 		case *ast.Paragraph, *tables.TableRow:
-			if passage := plainText(node, source); passage != "" { // a line of anchors has no text
+			if passage := plainText(node, source); passage != "" {
 				current.passages = append(current.passages, passage)
 			}
 		case *ast.CodeBlock:
