@@ -2,6 +2,10 @@ module consort
 
 go 1.27.0
 
+// On macOS and Windows, keep the system's certificate authorities even if SSL_CERT_FILE or SSL_CERT_DIR is set. On
+// Windows, "conda activate" sets SSL_CERT_FILE, and the client would no longer trust an institute's authority.
+godebug x509sslcertoverrideplatform=0
+
 // Some packages of npm contain Go files.
 ignore node_modules
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"debug/buildinfo"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -37,5 +38,26 @@ func TestStartIsCheap(t *testing.T) {
 	}
 	if strings.Contains(string(trace), "\ngc 1 @") {
 		t.Error("the garbage collector ran; want no collection in a short command, see package startheap")
+	}
+}
+
+// TestClientKeepsSystemAuthorities checks the setting without which SSL_CERT_FILE would replace the certificate
+// authorities of macOS and Windows. Go puts it into the program for every system.
+func TestClientKeepsSystemAuthorities(t *testing.T) {
+	t.Parallel()
+	const want = "x509sslcertoverrideplatform=0"
+
+	info, err := buildinfo.ReadFile(testenv.Build{}.Programs(t).Consort)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	for _, setting := range info.Settings {
+		if setting.Key == "DefaultGODEBUG" {
+			got = setting.Value
+		}
+	}
+	if !strings.Contains(got, want) {
+		t.Errorf("the default GODEBUG of consort: got %q, want %s from go.mod", got, want)
 	}
 }
