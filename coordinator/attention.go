@@ -40,7 +40,7 @@ func (s *Server) checkPublicCodes(context.Context) ([]userapi.Attention, error) 
 		return nil, nil
 	}
 	return []userapi.Attention{{
-		Kind: "public-codes", Urgency: userapi.Soon, Link: "/help/operators/upgrade#choose-who-can-list-the-codes",
+		Kind: "public-codes", Urgency: userapi.Soon, Link: "/help/changelog#choose-who-can-list-the-codes",
 		Title: "web.public_codes is not set, so the APIs list the codes without a login",
 		Effect: "Anyone can see the names of unrestricted codes, as before the upgrade. A newly created " +
 			"federation hides these names until a user logs in.",

@@ -504,10 +504,10 @@ func checkCoordinatorFile(path string) error {
 	return err
 }
 
-// documentPages returns README.md and all pages below docs, relative to the repository.
+// documentPages returns README.md, CHANGELOG.md and all pages below docs, relative to the repository.
 func documentPages(t *testing.T) []string {
 	t.Helper()
-	all := []string{"README.md"}
+	all := []string{"README.md", "CHANGELOG.md"}
 	isPage := func(path string) bool { return strings.HasSuffix(path, ".md") }
 	for _, path := range findFiles(t, filepath.Join(repository, "docs"), isPage) {
 		all = append(all, strings.TrimPrefix(path, repository+"/"))

@@ -29,6 +29,27 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
+// TestManualNamesNoRelease keeps the history of releases in the changelog, and out of the pages for users.
+func TestManualNamesNoRelease(t *testing.T) {
+	releases := regexp.MustCompile(`(?m)^[0-9a-f]{8}`).FindAllString(readPage(t, "scripts/releases"), -1)
+	if len(releases) == 0 {
+		t.Fatal("found no commit in scripts/releases")
+	}
+
+	mayNameReleases := []string{"CHANGELOG.md", "docs/developers/releasing.md", "docs/developers/testing.md"}
+	for _, page := range documentPages(t) {
+		if slices.Contains(mayNameReleases, page) {
+			continue
+		}
+		text := readPage(t, page)
+		for _, release := range releases {
+			if strings.Contains(text, release) {
+				t.Errorf("%s names the release %s; describe the present, and put upgrade steps into CHANGELOG.md", page, release)
+			}
+		}
+	}
+}
+
 // TestAnchorsAreUnique checks that each address of a section has one meaning.
 func TestAnchorsAreUnique(t *testing.T) {
 	code := regexp.MustCompile("(?ms)^```.*?^```$")

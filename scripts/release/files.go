@@ -8,8 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"consort"
 	"consort/coordinator/downloads"
 )
+
+const changelogFile = "CHANGELOG.md"
 
 // file is an entry of an archive or a package. Its path has slashes, and none at the start.
 type file struct {
@@ -80,7 +83,7 @@ func (r *release) linuxFiles(name, platform string) ([]file, error) {
 		files = append(files, plain("share/consort/monitoring/"+name, data))
 	}
 	manual, err := readManual()
-	return slices.Concat(files, r.offeredFiles(p), below("share/doc/consort/manual", manual)), err
+	return slices.Concat(files, r.offeredFiles(p), below("share/doc/consort", manual)), err
 }
 
 // offeredFiles returns what a coordinator offers on its page "Get the programs".
@@ -124,15 +127,18 @@ func (r *release) linuxArchiveFiles(platform string) ([]file, error) {
 	return all, nil
 }
 
+// readManual returns the changelog, and the folder docs under the name manual.
 func readManual() ([]file, error) {
-	var files []file
+	changelog := strings.ReplaceAll(consort.Changelog, "](docs/", "](manual/")
+	files := []file{plain(changelogFile, []byte(changelog))}
+
 	docs := os.DirFS("docs")
 	err := fs.WalkDir(docs, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !slices.Contains([]string{".md", ".png", ".svg", ".ipynb"}, path.Ext(name)) {
 			return err
 		}
 		data, err := fs.ReadFile(docs, name)
-		files = append(files, plain(name, data))
+		files = append(files, plain("manual/"+name, data))
 		return err
 	})
 	return files, err

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort"
 	"consort/coordinator/downloads"
 	"consort/shared/python"
 )
@@ -97,6 +98,9 @@ func (r *release) writeAll() error {
 		return err
 	}
 	if err := r.write(wheel.Name, content(wheel.Data)); err != nil {
+		return err
+	}
+	if err := r.write(changelogFile, content([]byte(consort.Changelog))); err != nil { // to be read before an upgrade
 		return err
 	}
 	return r.write("LICENCES.txt", content(r.licences))

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -152,7 +153,7 @@ func TestWholeRelease(t *testing.T) {
 
 	dist := filepath.Join(dir, "clone", "dist")
 	for _, c := range [][2]string{
-		{"sha256sum -c SHA256SUMS | grep -c OK", "^17\n"},
+		{"sha256sum -c SHA256SUMS | grep -c OK", "^18\n"},
 		{"for f in *.deb; do dpkg-deb -c $f | grep -c ./usr/bin/consort; done", `^([12]\n){4}$`},
 		{"for f in *.rpm; do rpm -K --nosignature $f; done | grep -c 'digests OK'", "^4\n"},
 		{"rpm -qcp consort-[0-9]*.x86_64.rpm", "^/etc/consort/coordinator.toml\n$"},
@@ -165,5 +166,30 @@ func TestWholeRelease(t *testing.T) {
 		{"for f in ../local/share/man/man1/*; do MANWIDTH=200 man --warnings -l $f >/dev/null; done", "^$"},
 	} {
 		wantOutput(t, dist, c[0], c[1])
+	}
+}
+
+func TestInstalledChangelogAndManualLinkToEachOther(t *testing.T) {
+	t.Chdir(testenv.RepositoryPath(""))
+	files, err := readManual()
+	if err != nil {
+		t.Fatal(err)
+	}
+	installed := map[string][]byte{}
+	for _, f := range files {
+		installed[f.path] = f.data
+	}
+
+	link := regexp.MustCompile(`\]\(([\w./-]+\.md)`)
+	for _, page := range []string{changelogFile, "manual/operators/upgrade.md"} {
+		links := link.FindAllSubmatch(installed[page], -1)
+		if len(links) == 0 {
+			t.Errorf("%s is not installed, or has no links", page)
+		}
+		for _, m := range links {
+			if target := path.Join(path.Dir(page), string(m[1])); installed[target] == nil {
+				t.Errorf("%s links to %s, which is not installed", page, target)
+			}
+		}
 	}
 }

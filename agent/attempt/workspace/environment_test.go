@@ -22,11 +22,10 @@ func TestVariablesAreDocumented(t *testing.T) {
 	}
 	_, table, _ := strings.Cut(string(page), "| variable | default |\n| --- | --- |\n")
 	table, _, _ = strings.Cut(table, "| `SLURM_*`")
-	older, err := os.ReadFile("../../../docs/reference/older-versions.md")
+	differences, err := os.ReadFile("../../../docs/reference/definition-format-1.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, differences, _ := strings.Cut(string(older), "\n## Definitions of format 1\n")
 
 	a := OnDisk{Job: jobtest.New(t)}
 	first := a.defaultVariables(&definition.Definition{Format: 1}, "/cache", true)
@@ -39,8 +38,8 @@ func TestVariablesAreDocumented(t *testing.T) {
 			if value := regexp.MustCompile("^`(.*?)`").FindStringSubmatch(text); value != nil && value[1] != newest[name] {
 				t.Errorf("%s is %q, and the manual says %q", name, newest[name], value[1])
 			}
-			if isNew := first[name] != newest[name]; isNew != strings.Contains(differences, "`"+name+"`") {
-				t.Errorf("%s is %q in format 1, and now %q; older-versions.md must name exactly the variables that differ",
+			if isNew := first[name] != newest[name]; isNew != strings.Contains(string(differences), "`"+name+"`") {
+				t.Errorf("%s is %q in format 1, and now %q; definition-format-1.md must name exactly the variables that differ",
 					name, first[name], newest[name])
 			}
 		}

@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"html"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -75,7 +77,8 @@ func filesBelow(t *testing.T, folder, ending string) map[string]string {
 func TestEveryPageAndLink(t *testing.T) {
 	v := newVisitor(t)
 	links := regexp.MustCompile(`<(?:a href|img src)="([^"]*)"`)
-	for file := range filesBelow(t, "../../../docs", ".md") {
+	files := slices.Collect(maps.Keys(filesBelow(t, "../../../docs", ".md")))
+	for _, file := range append(files, "changelog") {
 		address := "/help/" + strings.TrimSuffix(file, ".md")
 		_, content, _ := strings.Cut(v.open(file, address), "<main")
 		content, _, _ = strings.Cut(content, "</main>")

@@ -4,7 +4,7 @@
 // A page is rendered for each request, because its links and examples contain the address of the server.
 //
 // /help?q=WORDS searches the manual: sections.go cuts it into sections, words.go makes terms of a text, and search.go
-// ranks the sections.
+// ranks the sections. The search leaves out /help/changelog, which describes what earlier releases did.
 package helppage
 
 import (
@@ -17,6 +17,7 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort"
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
@@ -26,8 +27,12 @@ import (
 //go:embed all:templates
 var templateFiles embed.FS
 
-// indexFile is the page at /help itself.
-const indexFile = "README.md"
+// Files are named relative to the folder docs.
+const (
+	indexFile     = "README.md"       // the page at /help itself
+	changelogFile = "../CHANGELOG.md" // the only page outside that folder
+	changelogName = "changelog"       // its address below /help
+)
 
 // Handlers answers the requests.
 type Handlers struct{ pages *page.Templates }
@@ -75,6 +80,9 @@ func (h *Handlers) getFile(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	if name == changelogName {
+		return h.sendPage(c, changelogFile)
+	}
 	switch path.Ext(name) {
 	case "":
 		return h.sendPage(c, name+".md")
@@ -108,6 +116,9 @@ func (h *Handlers) sendPage(c *fiber.Ctx, file string) error {
 }
 
 func readFile(name string) ([]byte, error) {
+	if name == changelogFile {
+		return []byte(consort.Changelog), nil
+	}
 	data, err := fs.ReadFile(docs.FS, name)
 	if err != nil { // an embedded file can be read if it exists
 		return nil, httperror.NotFound("the manual has no such page; Help in the menu lists all pages")

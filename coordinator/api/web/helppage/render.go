@@ -96,7 +96,7 @@ var scrolling = strings.NewReplacer(
 // hasExamplesForThisServer reports whether the examples of a page use a server that exists. Other pages set one up.
 func hasExamplesForThisServer(file string) bool {
 	return strings.HasPrefix(file, "users/") || strings.HasPrefix(file, "authors/") ||
-		slices.Contains([]string{"install.md", "reference/uws.md", "sites/daily.md"}, file)
+		slices.Contains([]string{"install.md", "reference/uws.md", "sites/daily.md", changelogFile}, file)
 }
 
 // findAll returns the nodes of a type, in the order of the text.
@@ -150,7 +150,11 @@ func resolveLink(link *ast.Link, source []byte, file, index string) {
 		return
 	}
 
-	target, inManual := strings.CutPrefix(path.Join("docs", path.Dir(file), to.Path), "docs/")
+	target := path.Join("docs", path.Dir(file), to.Path)
+	linked, inManual := strings.CutPrefix(target, "docs/")
+	if target == path.Join("docs", changelogFile) {
+		linked, inManual = changelogFile, true
+	}
 	if !inManual {
 		parent := link.Parent()
 		for link.HasChildren() {
@@ -160,14 +164,19 @@ func resolveLink(link *ast.Link, source []byte, file, index string) {
 		return
 	}
 
-	link.Destination = text.NewSingleLineValue(addressOf(index, target, to.Fragment), text.IdentityDecoder)
+	link.Destination = text.NewSingleLineValue(addressOf(index, linked, to.Fragment), text.IdentityDecoder)
 }
 
 // addressOf returns the address of a file of the manual. The anchor can be empty.
 func addressOf(index, file, anchor string) string {
-	address := index
-	if file != indexFile {
-		address += "/" + strings.TrimSuffix(file, ".md")
+	var address string
+	switch file {
+	case indexFile:
+		address = index
+	case changelogFile:
+		address = index + "/" + changelogName
+	default:
+		address = index + "/" + strings.TrimSuffix(file, ".md")
 	}
 	if anchor != "" {
 		address += "#" + anchor

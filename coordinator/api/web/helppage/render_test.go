@@ -13,6 +13,8 @@ func TestRender(t *testing.T) {
 		{"users/a.md", "[b](b.md#c)", `<a href="/p/help/users/b#c">b</a>`},
 		{"users/a.md", "[b](../README.md#c)", `<a href="/p/help#c">b</a>`},
 		{"users/a.md", "[b](#c) [d](https://example.org/e.md)", `<a href="#c">b</a> <a href="https://example.org/e.md">`},
+		{"users/a.md", "[b](../../CHANGELOG.md#c)", `<a href="/p/help/changelog#c">b</a>`},
+		{changelogFile, "[b](docs/users/sweeps.md#c)", `<a href="/p/help/users/sweeps#c">b</a>`},
 		{"users/a.md", "![b](../images/b.png)", `<img src="/p/help/images/b.png" alt="b">`},
 		{"a.md", "[the *first* page](../README.md)", "<p>the <em>first</em> page (README.md in the source of Consort)</p>"},
 		{"a.md", "## `GET /a/{b}`, too\n## GET ab too", `<h2 id="get-ab-too-1">`},
