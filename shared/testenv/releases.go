@@ -32,6 +32,13 @@ func Releases(t testing.TB) []Release {
 	return all
 }
 
+// CurrentRelease returns the last commit in scripts/releases. It is the floor: only its programs work with those of today.
+func CurrentRelease(t testing.TB) Release {
+	t.Helper()
+	all := Releases(t)
+	return all[len(all)-1]
+}
+
 // Version returns the version that the programs of the release report.
 func (r Release) Version() string { return r.Commit[:min(8, len(r.Commit))] }
 

@@ -34,16 +34,15 @@ output = [{ name = "all", main = true, file = "*.txt", multiplicity = "*" }]
 type limitingProxy struct {
 	next http.Handler
 
-	mu       sync.Mutex
-	limit    int64
-	noPieces bool            // the coordinator is like one of the first release
-	refused  map[string]bool // last parts of the paths
+	mu      sync.Mutex
+	limit   int64
+	refused map[string]bool // last parts of the paths
 }
 
-func (p *limitingProxy) set(limit int64, noPieces bool) {
+func (p *limitingProxy) set(limit int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.limit, p.noPieces, p.refused = limit, noPieces, map[string]bool{}
+	p.limit, p.refused = limit, map[string]bool{}
 }
 
 func (p *limitingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -51,9 +50,6 @@ func (p *limitingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := path.Base(r.URL.Path)
 	isTooLarge := r.ContentLength > p.limit
 	p.refused[name] = p.refused[name] || isTooLarge
-	if p.noPieces && name == siteapi.LogPiece {
-		r.URL.Path += "-unknown"
-	}
 	p.mu.Unlock()
 
 	if isTooLarge {
@@ -90,7 +86,7 @@ func newWorldBehindProxy(t *testing.T) (*world, *limitingProxy) {
 		return nil
 	}
 	p := &limitingProxy{next: reverse}
-	p.set(1<<20, false)
+	p.set(1 << 20)
 	front := httptest.NewServer(p)
 	t.Cleanup(func() {
 		w.stop(t)
@@ -133,25 +129,11 @@ func TestProxyLimitsBodies(t *testing.T) {
 	}
 	proxy.checkRefused(t, "stdout")
 
-	proxy.set(40<<10, false)
+	proxy.set(40 << 10)
 	job := u.run("line", "do", "for i in $(seq 150); do echo >$(printf %0200d $i).txt; done")
 	u.wait(job, uws.Completed)
 	if got := u.job(job).Results; len(got) != 1 || got[0].Files != 150 {
 		t.Errorf("the results are %+v, want 150 files", got)
 	}
 	proxy.checkRefused(t, "seal", "manifest", siteapi.LogPiece)
-
-	proxy.set(1<<20, true)
-	job = u.run("line", "do", "seq 450000")
-	u.wait(job, uws.Completed)
-	cut, end, _ := strings.Cut(u.mustGet(jobPath(job, "/stdout")), "\n")
-	if !strings.Contains(cut, "left out") || len(end) < 500_000 || !strings.HasSuffix(numbers.String(), end) {
-		t.Errorf("without pieces, the log has %q and %d bytes; want a line about the cut, and the end", cut, len(end))
-	}
-
-	proxy.set(40<<10, true)
-	job = u.run("line", "do", "for i in $(seq 150); do echo >$(printf %0200d $i).txt; done")
-	if doc := u.wait(job, uws.Error); !strings.Contains(doc.Error.Message, "refuses the request as too large") {
-		t.Errorf("without pieces, the message is %q; want it to name the proxy", doc.Error.Message)
-	}
 }

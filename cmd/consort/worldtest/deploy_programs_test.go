@@ -111,6 +111,14 @@ func newStandalone(t *testing.T, coordinatorPoint, agentPoint string, config ...
 
 func (s *standalone) startCoordinator(t testing.TB, failpoint string, flags ...string) {
 	t.Helper()
+	s.launchCoordinator(t, failpoint, flags...)
+	ready := s.coordinator.waitReady()
+	s.url, s.http, s.sftp = ready["http"], strings.TrimPrefix(ready["http"], "http://"), ready["sftp"]
+}
+
+// launchCoordinator does not wait until the coordinator is ready.
+func (s *standalone) launchCoordinator(t testing.TB, failpoint string, flags ...string) {
+	t.Helper()
 	config := filepath.Join(s.dir, "coordinator.toml")
 	writeFile(t, config, fmt.Sprintf(`data = "coordinator"
 http = %q
@@ -135,8 +143,6 @@ operator = true
 	s.coordinator = launch(t, failpoint, slices.Concat(s.enter, argv, flags)...)
 	s.coordinator.name = "coordinator"
 	s.earlier = append(s.earlier, s.coordinator)
-	ready := s.coordinator.waitReady()
-	s.url, s.http, s.sftp = ready["http"], strings.TrimPrefix(ready["http"], "http://"), ready["sftp"]
 }
 
 func (s *standalone) agentDir() string { return filepath.Join(s.dir, "agent") }

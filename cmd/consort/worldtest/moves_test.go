@@ -40,7 +40,6 @@ func TestMoves(t *testing.T) {
 		"array":         (*moveWorld).moveMembers,
 		"packed rows":   (*moveWorld).movePackedRows,
 		"personal site": (*moveWorld).leavePersonalSite,
-		"older agent":   (*moveWorld).stayWithOlderAgent,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
@@ -276,22 +275,4 @@ func (w *moveWorld) leavePersonalSite() {
 
 	w.cluster.Run("scancel", other)
 	w.wantStayed(bound)
-}
-
-// stayWithOlderAgent: a job stays with a released agent, while a job that has waited for less time moves.
-func (w *moveWorld) stayWithOlderAgent() {
-	lastWithoutMoves := testenv.Releases(w.T)[2]
-	released := lastWithoutMoves.Programs(w.T).CopyTo(w.T, w.shell("mkdir released; echo ~/released"))
-	w.addSite("old", released.Agent, startsLate).start("")
-	kept := w.run("work")
-	batchID := w.awaitQueue(kept, "old")
-
-	w.busy.start("")
-	later := w.run("work", setting.AvoidSiteField, "old")
-	w.awaitQueue(later, "busy")
-	w.free.start("")
-	w.wantMoved(later)
-
-	w.startBatchJob(batchID)
-	w.wantStayed(kept)
 }

@@ -47,8 +47,8 @@ func newMoveWorld(t *testing.T, cluster *slurmtest.Cluster, work string, config 
 	}
 
 	w := &moveWorld{user: node.userIn(t), node: node, cluster: cluster.For(t), work: work}
-	w.busy = w.addSite("busy", node.programs.Agent, startsLate)
-	w.free = w.addSite("free", node.programs.Agent)
+	w.busy = w.addSite("busy", startsLate)
+	w.free = w.addSite("free")
 	return w
 }
 
@@ -82,12 +82,13 @@ func (w *moveWorld) shell(format string, args ...any) string {
 }
 
 // addSite enrols a site that runs the code "work" with some options of sbatch. The site does not pack.
-func (w *moveWorld) addSite(name, program string, options ...string) *moveSite {
+func (w *moveWorld) addSite(name string, options ...string) *moveSite {
 	invitation, err := w.client.AddSite(w.Context(), userapi.AddSite{Name: name})
 	if err != nil {
 		w.Fatal(err)
 	}
 
+	program := w.node.programs.Agent
 	s := &moveSite{w: w, name: name, dir: filepath.Join(w.dir, name), program: program}
 	w.shell("echo %s | %s enroll --server %s --token-file - --batch slurm --dir %s --work %s/%s-work",
 		invitation.Token, program, w.url, s.dir, w.work, name)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"consort/agent/batch/slurm/slurmtest"
+	"consort/shared/filestamp"
 	"consort/shared/testenv"
 	"consort/shared/uws"
 )
@@ -31,10 +32,11 @@ const (
 // upgradeProjects lets the release store all cases, upgrades all programs once, and continues the cases. To run a single
 // case, use -run TestReleases/projects///NAME.
 func upgradeProjects(t *testing.T, release testenv.Release) {
-	cases := []struct {
+	type namedCase struct {
 		name string
 		projectCase
-	}{
+	}
+	cases := []namedCase{
 		{"steps", &threeSteps{}},
 		{"wheel", &releasedWheel{}},
 		{"sealed", &sealedScripts{}},
@@ -44,9 +46,21 @@ func upgradeProjects(t *testing.T, release testenv.Release) {
 		{"array", &failedArray{}},
 		{"queue", &queuedScripts{}},
 		{"running", &runningScript{}},
-		{"parts", &scriptInParts{}}, // the last one, because it drains rome
 	}
 	w := newProjects(t, release)
+	if !w.isBeforeFifthRelease() {
+		cases = append(cases, []namedCase{
+			{"decisions", &statusDecisions{}},
+			{"sweep", &halfFinishedSweep{}},
+			{"streams", &redirectedStreams{}},
+			{"datasets", &sharedStores{}},
+			{"shell", &shellEnvironment{}},
+			{"chain", &slurmChain{}},
+			{"withdrawn", &withdrawnJob{}},
+			{"packs", &packedRows{}},
+		}...)
+	}
+	cases = append(cases, namedCase{"parts", &scriptInParts{}}) // the last one, because it drains rome
 
 	var ended []string
 	isStored := map[string]bool{}
@@ -70,19 +84,22 @@ func upgradeProjects(t *testing.T, release testenv.Release) {
 	})
 }
 
-// newProjects starts a coordinator of the release, two shared sites, and a personal site with Slurm.
+// newProjects starts a coordinator of the release, three shared sites, and a personal site.
 func newProjects(t *testing.T, release testenv.Release) *scriptWork {
-	w := &scriptWork{study: &study{observatory: newObservatory(t, release)}}
+	w := &scriptWork{observatory: newObservatory(t, release)}
 	w.addUsers()
 	projects := &world{definitions: filepath.Join(w.dir, "projects"), startLog: w.startLog}
 	projects.addDefinitions(t, "testdata/release-projects")
 
-	w.slurm = slurmtest.Start(t, slurmtest.Options{Nodes: 1, NoAccounting: true})
+	w.slurm = slurmtest.Start(t, slurmtest.Options{Nodes: 1, Cores: 16, NoAccounting: true})
 	w.variables = []string{"SLURM_CONF=" + w.slurm.ConfFile}
 	w.addOwnSite("slurm")
 
-	for _, name := range []string{"rome", "oslo"} {
-		site := w.enrolSite(name, "local")
+	for name, site := range map[string]*releaseSite{
+		"rome":   w.enrolSite("rome", "local"),
+		"oslo":   w.enrolSite("oslo", "local"),
+		"meudon": w.enrolSite("meudon", "slurm", w.slurm.Enter()...),
+	} {
 		w.atSite(site, "", "allow", "--scripts", "--key", w.key, "--yes", "--wait", "0", "--config", site.configFile())
 		w.startSite(site, w.old)
 		eventually(t, name+" accepts scripts", func() error {
@@ -99,7 +116,7 @@ func (w *scriptWork) inProject(t *testing.T, name string) *scriptWork {
 	o := *w.observatory
 	o.T = t
 	o.slurm = w.slurm.For(t)
-	return &scriptWork{study: &study{observatory: &o}, variables: w.variables, folder: "projects/" + name}
+	return &scriptWork{observatory: &o, variables: w.variables, folder: "projects/" + name}
 }
 
 func (w *scriptWork) upgradeAll(ended []string) {
@@ -113,6 +130,26 @@ func (w *scriptWork) upgradeAll(ended []string) {
 	w.asOperator("cluster", "upgrade")
 	w.asOperator("site", "resume", "rome")
 	w.asOperator("site", "resume", "oslo")
+}
+
+// renameProject gives the project's folder another name, if the file system lets the client follow that.
+func (w *scriptWork) renameProject() {
+	if filestamp.Identity(w.dir) == "" {
+		return
+	}
+	w.sh(`mv "$PWD" "$PWD-renamed"`)
+	w.folder += "-renamed"
+}
+
+// waitPrinted waits until shell commands print a text.
+func (w *scriptWork) waitPrinted(lines, want string) {
+	w.Helper()
+	eventually(w, fmt.Sprintf("%s prints %q", lines, want), func() error {
+		if got := w.sh(lines); got != want {
+			return fmt.Errorf("it prints %q", got)
+		}
+		return nil
+	})
 }
 
 // jobOf runs a command that prints a job as JSON, and returns the job's id.

@@ -3,6 +3,7 @@ package worldtest
 import (
 	"fmt"
 
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -34,14 +35,10 @@ func (c *failedArray) resume(w *scriptWork) {
 	w.sh("touch ~/survey/mended; " + submitArray)
 	w.wantPrinted(runs, "1r 2r 2r 2r 3r")
 	w.wantRow("tasks", "2", uws.Completed)
-	for task, want := range c.completed {
-		if got := w.wantRow("tasks", task, uws.Completed); got != want {
-			w.Errorf("task %s has the job %s, want the job of the release, %s", task, got, want)
-		}
-	}
+	w.wantKeptRows("tasks", c.completed)
 }
 
-// queuedScripts are a job script in Slurm's queue, and a job in place that waits for it in Consort.
+// queuedScripts are a job script in Slurm's queue, and a job in place that waits for it.
 type queuedScripts struct {
 	first, second string
 	batchID       string // of the first one
@@ -59,8 +56,8 @@ func (c *queuedScripts) store(w *scriptWork) []string {
 }
 
 func (c *queuedScripts) resume(w *scriptWork) {
-	if attempts := w.job(c.second).Attempts; len(attempts) > 0 {
-		w.Errorf("the second job has the attempts %+v, want none before the first job has run", attempts)
+	if phase := w.job(c.second).Phase; phase != string(uws.Queued) {
+		w.Errorf("the second job is %s, want it to wait until the first job has run", phase)
 	}
 
 	w.slurm.SetPartition("low", "UP")
@@ -70,4 +67,85 @@ func (c *queuedScripts) resume(w *scriptWork) {
 
 	w.asAda("job", "wait", c.second)
 	w.wantPrinted("cat ~/order", "first\nsecond")
+}
+
+// shellEnvironment is two failed arrays. The environments of the shells that submitted them wait in private files.
+type shellEnvironment struct{}
+
+const countShells = "grep -rlE 'Vega|Mira' ~/.consort/*/*/state/shells | wc -l"
+
+func (shellEnvironment) store(w *scriptWork) []string {
+	w.sh("STAR=Vega consort sbatch --name stars --array=1-2 stars.sh")
+	w.sh("STAR=Mira consort sbatch --name dropped --array=3 stars.sh")
+	w.wantRow("stars", "1", uws.Completed)
+	w.wantRow("dropped", "3", uws.Error)
+	w.wantPrinted(countShells, "2")
+	return []string{w.wantRow("stars", "2", uws.Error)}
+}
+
+func (shellEnvironment) resume(w *scriptWork) {
+	w.sh("touch mended; STAR=Deneb consort sweep retry stars --wait")
+	w.wantPrinted("sort seen | xargs", "1Vega 2Vega 2Vega 3Mira")
+
+	w.sh("consort sweep rm dropped") // only the client's note says which file belongs to this array
+	w.waitPrinted(countShells, "0")
+}
+
+// slurmChain is a whole array in Slurm with a completed, a running and a waiting task. Another job waits for the array in
+// Slurm's queue.
+type slurmChain struct {
+	array, follower string // Slurm's ids
+	tasks           map[string]string
+}
+
+func (c *slurmChain) store(w *scriptWork) []string {
+	c.array = w.sh("consort sbatch --slurm-id --parsable --name chain --array=1-3%1 task.sh")
+	c.follower = w.sh("consort sbatch --slurm-id --parsable --label stack -d afterok:chain stack.sh")
+	c.tasks = map[string]string{
+		"1": w.wantRow("chain", "1", uws.Completed),
+		"2": w.wantRow("chain", "2", uws.Executing),
+		"3": w.wantRow("chain", "3", uws.Queued),
+	}
+	w.wantPrinted("squeue -h -j "+c.follower+" -o %T", "PENDING")
+	return []string{c.tasks["1"]}
+}
+
+func (c *slurmChain) resume(w *scriptWork) {
+	w.open("chain")
+	w.wantKeptRows("chain", c.tasks)
+
+	var followers []userapi.Summary
+	w.decode("consort job ls --label stack -o json", &followers)
+	if len(followers) != 1 {
+		w.Fatalf("the jobs that wait for the array are %+v, want one", followers)
+	}
+	w.asAda("job", "wait", followers[0].ID)
+
+	// Other ids would show that something has left Slurm's queue.
+	w.wantPrinted("xargs <order", fmt.Sprintf("%[1]s_1 %[1]s_2 %[1]s_3 %[2]s", c.array, c.follower))
+}
+
+// withdrawnJob has left Slurm's queue, because the array for which it waits was retried. The agent remembers its id. Slurm
+// would take the agent's cancel for the end of that job.
+type withdrawnJob struct {
+	slurmID string
+}
+
+func (c *withdrawnJob) store(w *scriptWork) []string {
+	w.sh("consort sbatch --name retried --array=1-2 task.sh")
+	w.wantRow("retried", "1", uws.Error)
+	c.slurmID = w.sh("consort sbatch --slurm-id --parsable --mem=100M -d afterany:retried --wrap 'echo follower >>ran'")
+
+	w.sh("touch mended; consort sweep retry retried")
+	w.waitPrinted("squeue -h -t all -j "+c.slurmID+" -o %T", "CANCELLED")
+	w.wantRow("retried", "1", uws.Completed)
+	return nil
+}
+
+func (c *withdrawnJob) resume(w *scriptWork) {
+	w.Log(w.sh("! consort sbatch --wait --mem=100M -d afterany:" + c.slurmID + " --wrap 'echo too early >>ran' 2>&1"))
+	w.wantPrinted("touch ran; cat ran", "")
+
+	w.open("retried")
+	w.waitPrinted("cat ran", "follower")
 }

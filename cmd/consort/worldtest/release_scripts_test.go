@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"consort/shared/testenv"
@@ -15,13 +14,14 @@ import (
 const (
 	runNights = "cd ~/nights; consort run --memory 100MiB --name nights "
 	runSquare = "cd ~/square; consort run --memory 100MiB --name square "
+	runFast   = "cd ~/fast; consort run --yes --memory 500MiB --name products "
 	ownAgent  = "~/.consort/*/desk.ada/consort-agent"
 )
 
 // scriptWork is what the releases from the third one on store for "consort run": on the server, on the laptop of ada,
 // and at her personal site.
 type scriptWork struct {
-	*study
+	*observatory
 	variables []string // of the shell of ada
 	folder    string   // in which that shell starts, below her home folder
 
@@ -34,14 +34,17 @@ type scriptWork struct {
 // upgradeScripts upgrades the coordinator, the client and a personal site in the middle of a sweep of "consort run".
 func upgradeScripts(t *testing.T, release testenv.Release) {
 	w := &scriptWork{variables: testenv.NeedChannel(t)}
-	w.study = &study{observatory: newObservatory(t, release)}
+	w.observatory = newObservatory(t, release)
 	w.addUsers()
 	w.must(os.CopyFS(w.dir, os.DirFS("testdata/release-scripts")))
 	w.addOwnSite("local")
 	w.usePackages()
-	if w.isBeforeFourthRelease() {
-		w.reproduceAtOldSite()
+	// A build takes long, because it needs compilers.
+	hasArchive := testenv.SoakTier() && !w.isBeforeFifthRelease()
+	if hasArchive {
+		w.buildArchive()
 	}
+	w.installations = w.sh(listInstallations)
 	w.beginNights()
 
 	backup := filepath.Join(w.dir, "consort.backup")
@@ -50,12 +53,19 @@ func upgradeScripts(t *testing.T, release testenv.Release) {
 	w.upgradeCoordinator(backup, before, before)
 
 	w.client = w.today.Consort
+	if w.isBelowFloor() {
+		w.wantShown("consort site connect --upgrade", w.adaToken, "site", "ls")
+	}
 	w.upgradeOwnSite()
 	w.asOperator("cluster", "upgrade")
 
 	w.wantPrinted("consort key", w.key)
 	w.continueNights()
 	w.usePackagesAgain()
+	if hasArchive {
+		w.useArchiveAgain()
+	}
+	w.wantPrinted(listInstallations, w.installations)
 }
 
 // sh runs shell commands of ada, with the programs of the client's version.
@@ -102,7 +112,6 @@ func (w *scriptWork) usePackages() {
 	w.sh(runSquare + "--each n=2 square.sh {n}")
 	w.sh("consort prov export sweep:square --format rocrate --depth all --data --to ~/square.crate.zip")
 	w.squared = w.wantRow("square", "2", uws.Completed)
-	w.installations = w.sh(listInstallations)
 }
 
 func (w *scriptWork) usePackagesAgain() {
@@ -110,19 +119,26 @@ func (w *scriptWork) usePackagesAgain() {
 
 	w.sh(runSquare + "--each n=2,3 square.sh {n}")
 	w.wantPrinted("cat ~/square/square/{2,3}/out.txt", "4\n9")
-	w.wantPrinted(listInstallations, w.installations)
 	if got := w.wantRow("square", "2", uws.Completed); got != w.squared {
 		w.Errorf("the completed row with packages has the job %s, want %s", got, w.squared)
 	}
+
+	// Without a channel, a new job can get its packages only from the cached lock file.
+	w.sh("cd ~/square; MAMBA_CHANNEL_ALIAS=file://$HOME/missing consort run --memory 100MiB -d ~/four square.sh 4")
+	w.wantPrinted("cat ~/four/out.txt", "16")
 }
 
-// reproduceAtOldSite: today's client cannot limit its trust there, and says so.
-func (w *scriptWork) reproduceAtOldSite() {
-	got := w.sh(w.today.Consort + " reproduce --yes --site desk -d ~/again ~/square.crate.zip")
-	if !strings.Contains(got, "CANNOT BE LIMITED to desk.ada") {
-		w.Errorf("reproduce at the release: got %q, want a warning about trust", got)
-	}
-	w.installations = w.sh(listInstallations)
+// buildArchive leaves a lock file of format 2, which names a source archive, and the installation that was built from it.
+func (w *scriptWork) buildArchive() {
+	w.sh("cd ~/fast; git init -q; git add .")
+	w.sh(runFast + "--each n=1 multiply.py {n}")
+}
+
+func (w *scriptWork) useArchiveAgain() {
+	first := w.wantRow("products", "1", uws.Completed)
+	w.sh(runFast + "--each n=1,2 multiply.py {n}")
+	w.wantPrinted("cat ~/fast/products/{1,2}/out.txt", "42\n84")
+	w.wantKeptRows("products", map[string]string{"1": first})
 }
 
 const allNights = "--each night=clear,calm,cloudy,long observe.sh {night}"
@@ -145,11 +161,7 @@ func (w *scriptWork) beginNights() {
 func (w *scriptWork) continueNights() {
 	w.sh("touch ~/dawn; " + runNights + allNights)
 	w.wantPrinted("cat ~/nights/nights/*/out.txt", "calm\nclear\ncloudy\nlong")
-	for row, want := range w.keptJobs {
-		if got := w.wantRow("nights", row, uws.Completed); got != want {
-			w.Errorf("row %s has the job %s, want the job of the release, %s", row, got, want)
-		}
-	}
+	w.wantKeptRows("nights", w.keptJobs)
 
 	w.sh("cd ~/single; consort run --attach " + w.detached)
 	w.wantPrinted("cat ~/single/out.txt", "longer")

@@ -18,9 +18,6 @@ import (
 	"consort/shared/uws"
 )
 
-// stagesRelease is the commit to which testdata/release-stages.patch applies.
-var stagesRelease = testenv.Release{Commit: "d4ded39b7c20150739fa8872242d8ff0a281735d"}
-
 // crash is a place at which the release's agent is killed.
 type crash struct {
 	failpoint string
@@ -98,8 +95,8 @@ var jobKinds = []jobKind{
 	},
 }
 
-// TestReleasedStages kills the agent of a release at each stage of each kind of job. Today's agent must continue the
-// same attempt from the journal and the attempt's directory.
+// TestReleasedStages kills the agent of the current release at each stage of each kind of job. Today's agent must
+// continue the same attempt from the journal and the attempt's directory.
 func TestReleasedStages(t *testing.T) {
 	t.Parallel()
 	slurm := slurmtest.Start(t, slurmtest.Options{Nodes: 1, Cores: 16, NoAccounting: true})
@@ -151,7 +148,7 @@ func (w *takeover) continueJob(kind jobKind, c crash) {
 	kind.check(w)
 }
 
-// TestReleasedStagesOfParts kills the agent of a release between two parts of a job with checkpoints.
+// TestReleasedStagesOfParts kills the agent of the current release between two parts of a job with checkpoints.
 func TestReleasedStagesOfParts(t *testing.T) {
 	t.Parallel()
 	crashes := []struct {
@@ -211,8 +208,9 @@ type takeover struct {
 // newTakeover starts a coordinator of the release. The shell of ada starts in the folder of a project.
 func newTakeover(t *testing.T, project string) *takeover {
 	w := &takeover{scriptWork: &scriptWork{folder: "projects/" + project}}
-	w.patchedAgent = stagesRelease.PatchedAgent(t, "testdata/release-stages.patch")
-	w.study = &study{observatory: newObservatory(t, stagesRelease)}
+	release := testenv.CurrentRelease(t)
+	w.patchedAgent = release.PatchedAgent(t, "testdata/release-stages.patch")
+	w.observatory = newObservatory(t, release)
 	w.addUsers()
 
 	projects := &world{definitions: filepath.Join(w.dir, "projects"), startLog: w.startLog}
@@ -289,7 +287,7 @@ func (w *takeover) endCode(phase uws.Phase) {
 // endPart asks the first part to stop, after it has printed a word.
 func (w *takeover) endPart(word string) {
 	w.wantPhase(w.id, uws.Executing)
-	w.wantOutput(word, "job", "logs", w.id)
+	w.wantShown(word, operatorToken, "job", "logs", w.id)
 	w.must(batch.RequestNotice(filepath.Join(w.config().Work, w.id+"-1", "meta"), batch.NoticeWallTime))
 }
 

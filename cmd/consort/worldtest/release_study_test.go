@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,6 +65,9 @@ func upgradeStudy(t *testing.T, release testenv.Release) {
 	s.continueSweeps()
 	s.continueJobs()
 	s.continueImport()
+	if s.isBelowFloor() {
+		s.wheel = s.fetchWheel()
+	}
 	if got := s.runScript("after"); got != s.pythonJobs {
 		t.Errorf("the script found the job and sweep %s, want those of the release, %s", got, s.pythonJobs)
 	}
@@ -112,18 +113,8 @@ func (s *study) addEndedWork() {
 	s.opus = opustest.NewSample(s, s.TempDir(), "https://opus.example.org", "")
 	s.importOpus()
 
-	s.fetchWheel()
+	s.wheel = s.fetchWheel()
 	s.pythonJobs = s.runScript("before")
-}
-
-// fetchWheel saves the Python package that the coordinator serves.
-func (s *study) fetchWheel() {
-	address := regexp.MustCompile(`/python/\S+\.whl`).FindString(s.get("/python"))
-	s.wheel = filepath.Join(s.dir, filepath.Base(address))
-	request, err := http.NewRequest(http.MethodGet, s.url+address, nil)
-	s.must(err)
-	_, wheel := s.exchange(s.world.http, request)
-	writeFile(s, s.wheel, string(wheel))
 }
 
 func (s *study) addOpenWork() {
@@ -196,27 +187,6 @@ func (s *study) submitSweeps() {
 	s.asAda("sweep", "submit", "gate", "--name", "copies", "--each", "note=sweep:nights/answer")
 }
 
-func (s *study) rowsOf(sweep string) []userapi.SweepRow {
-	var list struct{ Rows []userapi.SweepRow }
-	s.must(json.Unmarshal([]byte(s.get("/api/v1/sweeps/"+sweep+"/rows")), &list))
-	return list.Rows
-}
-
-// wantRow waits until a row has a phase, and returns its job.
-func (s *study) wantRow(sweep, name string, want uws.Phase) (job string) {
-	s.Helper()
-	eventually(s, fmt.Sprintf("row %s of %s is %s", name, sweep, want), func() error {
-		rows := s.rowsOf(sweep)
-		i := slices.IndexFunc(rows, func(r userapi.SweepRow) bool { return r.Name == name && r.Phase == string(want) })
-		if i < 0 {
-			return fmt.Errorf("the rows are %+v", rows)
-		}
-		job = rows[i].Job
-		return nil
-	})
-	return job
-}
-
 // tus sends a request of the protocol for resumable uploads.
 func (s *study) tus(method, path, header string, value int, body string) string {
 	s.Helper()
@@ -249,7 +219,7 @@ func (s *study) importedJob(label string) string {
 	return list[0].ID
 }
 
-// runScript runs study.py with the wheel that the release has served.
+// runScript runs study.py with the wheel that was fetched last.
 func (s *study) runScript(word string) string {
 	s.Helper()
 	script, err := filepath.Abs("testdata/release/study.py")

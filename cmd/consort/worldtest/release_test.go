@@ -16,12 +16,12 @@ import (
 )
 
 // TestReleases lets the programs of each released commit do real work, and replaces them by those of today. Without
-// -soak, it builds only the oldest and the newest release.
+// -soak, it builds only the current release.
 func TestReleases(t *testing.T) {
 	t.Parallel()
 	all := testenv.Releases(t)
-	oldest := all[0]
-	newest := all[len(all)-1]
+	older := all[:len(all)-1]
+	current := all[len(all)-1:]
 
 	scenarios := []struct {
 		name       string
@@ -29,11 +29,14 @@ func TestReleases(t *testing.T) {
 		upgrade    func(*testing.T, testenv.Release)
 		early      bool // with -soak it waits for minutes, so it must not queue behind all other tests
 	}{
-		{"one node", []testenv.Release{oldest, newest}, all, upgradeOneNode, true},
-		{"three nodes", []testenv.Release{newest}, all, upgradeThreeNodes, false},
+		{"one node", current, all, upgradeOneNode, true},
+		{"rolling", current, current, upgradeNodeByNode, false},
+		{"old cluster", nil, older, upgradeClusterBelowFloor, false},
+		{"old agent", nil, older, upgradeAgentBelowFloor, false},
+		{"values", nil, all[:1], upgradeRoundedValues, false},
 		{"study", nil, all[1:], upgradeStudy, false},
-		{"scripts", []testenv.Release{newest}, all[2:], upgradeScripts, false},
-		{"projects", []testenv.Release{newest}, all[3:], upgradeProjects, false},
+		{"scripts", current, all[2:], upgradeScripts, false},
+		{"projects", current, all[3:], upgradeProjects, false},
 	}
 
 	if testenv.SoakTier() {
@@ -76,10 +79,17 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 	o.asOperator("cluster", "backup", backup)
 	before := o.oldAnswers(s.questions(o))
 	o.upgradeCoordinator(backup, before, before)
-	o.continueWithOldPrograms(s)
+	o.finish(s.running[0])
 
-	o.upgradeAgentsAndClient()
-	o.continueWithNewPrograms(s)
+	if o.isBelowFloor() {
+		o.upgradeAgentsAndClient()
+		o.useStoredJobs(s)
+	} else {
+		o.useStoredJobs(s)
+		o.upgradeAgentsAndClient()
+	}
+
+	o.continueOpenJobs(s)
 	o.raiseLevel()
 	o.wantExamples()
 	o.wantCounted(s.completed)
@@ -114,11 +124,13 @@ func (o *observatory) upgradeCoordinator(backup string, inBackup, inFolder answe
 	o.wantAnswers(inBackup)
 	o.coordinator.stop()
 
-	o.Log("the new coordinator opens the data folder; the agents and the client are still old")
+	o.Log("the new coordinator opens the data folder; the agents are still old")
 	o.must(os.RemoveAll(o.dataFolder()))
 	o.must(os.Rename(kept, o.dataFolder()))
 	o.startCoordinator(o, "")
-	o.client = o.old.Consort
+	if !o.isBelowFloor() {
+		o.client = o.old.Consort
+	}
 	o.wantAnswers(inFolder)
 }
 
@@ -131,10 +143,10 @@ func (o *observatory) upgradeAgentsAndClient() {
 	}
 }
 
-// wantOutput waits until a command of the operator prints a text, as output or as a message.
-func (o *observatory) wantOutput(want string, args ...string) {
+// wantShown waits until a command with a token prints a text, as output or as a message.
+func (o *observatory) wantShown(want, token string, args ...string) {
 	o.Helper()
-	argv := append([]string{"sh", "-c", `exec "$0" "$@" 2>&1`, o.client, "--token", operatorToken}, args...)
+	argv := append([]string{"sh", "-c", `exec "$0" "$@" 2>&1`, o.client, "--token", token}, args...)
 	eventually(o, fmt.Sprintf("%q prints %q", args, want), func() error {
 		got, err := o.execute("", argv...)
 		o.must(err)
@@ -145,23 +157,30 @@ func (o *observatory) wantOutput(want string, args ...string) {
 	})
 }
 
-// isBeforeThirdRelease reports whether the release has older examples, agents with silent faults, and wider rights.
+// isBelowFloor reports whether only the data of the release are supported, and not its programs.
+func (o *observatory) isBelowFloor() bool { return o.release != testenv.CurrentRelease(o) }
+
+// isBeforeThirdRelease reports whether the release has older examples and wider rights.
 func (o *observatory) isBeforeThirdRelease() bool {
 	return slices.Index(testenv.Releases(o), o.release) < 2
 }
 
-// isBeforeFourthRelease reports whether the release cannot limit the trust in a crate to some sites.
-func (o *observatory) isBeforeFourthRelease() bool {
-	return slices.Index(testenv.Releases(o), o.release) < 3
+// isBeforeFifthRelease reports whether the release lacks the watcher, project records and whole Slurm arrays.
+func (o *observatory) isBeforeFifthRelease() bool {
+	return slices.Index(testenv.Releases(o), o.release) < 4
 }
 
 // wantExamples checks that the site "local" still runs the examples. Its policy allows only those of the release.
 func (o *observatory) wantExamples() {
 	if o.isBeforeThirdRelease() {
-		o.wantOutput("(waits for local", "definition", "ls")
+		o.wantShown("(waits for local", operatorToken, "definition", "ls")
 	}
 	o.submitAt("local", "probe", "--wait")
-	o.submitPeriodogram("--wait")
+
+	job := o.submitPeriodogram("--wait")
+	if summary := o.get("/rest/periodogram/" + job + "/results/summary"); !showsSolarCycle(summary) {
+		o.Errorf("a new periodogram has the summary %q, want a best period of about 11 years", summary)
+	}
 }
 
 func (o *observatory) runDraft(job string) {
@@ -170,8 +189,8 @@ func (o *observatory) runDraft(job string) {
 	o.wantResult(job, fmt.Sprintf("passed\n%s%x  -\n", note, sha256.Sum256([]byte(password+"\n"))))
 }
 
-func (o *observatory) continueWithOldPrograms(s *stored) {
-	o.finish(s.running[0])
+// useStoredJobs starts new jobs, which need what the release has stored.
+func (o *observatory) useStoredJobs(s *stored) {
 	o.runDraft(s.draft)
 	o.wantResult(o.submitAt("local", "gate", "-f", "note=consort:"+s.completed+"/summary"), "best period")
 
@@ -184,7 +203,7 @@ func (o *observatory) continueWithOldPrograms(s *stored) {
 	}
 }
 
-func (o *observatory) continueWithNewPrograms(s *stored) {
+func (o *observatory) continueOpenJobs(s *stored) {
 	o.finish(s.running[1])
 	o.slurm.Run("scontrol", "resume", o.batchID(s.suspended))
 	o.finish(s.suspended)
@@ -212,49 +231,4 @@ func (o *observatory) raiseLevel() {
 	if text := o.asAda("prov", "export", job, "--format", "n"); !strings.Contains(text, want) {
 		o.Errorf("the provenance of a new job lacks %s:\n%s", want, text)
 	}
-}
-
-// upgradeThreeNodes follows "Restart and upgrade" in docs/operators/upgrade.md, while an old agent runs a job.
-func upgradeThreeNodes(t *testing.T, release testenv.Release) {
-	o := newObservatory(t, release, clusterConfig(t))
-	first := o.standalone
-	nodes := []*standalone{first, o.addNode(), o.addNode()}
-	o.addUsers()
-	o.publish()
-	o.addSite("local", "local")
-	ended := o.submitPeriodogram("--wait")
-	running := o.startGate("local")
-	before := o.oldAnswers(o.questionsAbout(ended, running))
-
-	install := func(node *standalone, programs testenv.Programs) {
-		node.coordinator.stop()
-		node.programs = programs
-		node.startCoordinator(t, "")
-		o.lead(node)
-		for _, asked := range nodes {
-			o.server = asked.url
-			o.wantResult(o.submitAt("local", "gate"), "passed")
-		}
-		o.server = first.url
-		if first.programs == o.today { // answers contain the address of the node, so only this one can be compared
-			o.wantAnswers(before)
-		}
-		o.asOperator("cluster", "verify")
-	}
-	install(nodes[0], o.today)
-	install(nodes[1], o.today)
-	install(nodes[0], o.old) // the old program reads what a new leader has written
-	install(nodes[0], o.today)
-	install(nodes[2], o.today)
-
-	o.client = o.today.Consort
-	o.raiseLevel()
-	o.wantExamples()
-	if o.isBeforeThirdRelease() {
-		o.wantOutput("site local has an old agent, version "+release.Version(), "cluster", "attention")
-		o.wantOutput("web.public_codes is not set", "cluster", "attention")
-	}
-	o.finish(running)
-	o.wantAnswers(before.about(ended))
-	o.asOperator("cluster", "verify")
 }

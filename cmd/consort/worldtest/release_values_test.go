@@ -7,13 +7,10 @@ import (
 	"testing"
 
 	"consort/shared/testenv"
-	"consort/shared/uws"
 )
 
-// TestValuesAfterUpgrade: the first release rounds numbers, and accepts a misspelt table.
-func TestValuesAfterUpgrade(t *testing.T) {
-	release := testenv.Releases(t)[0]
-	t.Parallel()
+// upgradeRoundedValues has a job of the first release, which rounds numbers and accepts a misspelt table.
+func upgradeRoundedValues(t *testing.T, release testenv.Release) {
 	o := newObservatory(t, release)
 	o.addUsers()
 	o.must(os.CopyFS(filepath.Join(o.dir, "dates"), os.DirFS("testdata/numbers/dates")))
@@ -28,10 +25,6 @@ func TestValuesAfterUpgrade(t *testing.T) {
 	o.coordinator.stop()
 	o.programs, o.client = o.today, o.today.Consort
 	o.startCoordinator(t, "")
-	eventually(t, "the feature level is raised", func() error {
-		_, err := o.run(operatorToken, "", "cluster", "upgrade")
-		return err
-	})
 	o.wantAnswers(before)
 	if reused := o.job(o.submitAt("local", "dates", "--reuse", "-p", "jd=2460001.5")); reused.ReusedFrom != old {
 		t.Errorf("REUSE found %q, want %s", reused.ReusedFrom, old)
@@ -40,13 +33,8 @@ func TestValuesAfterUpgrade(t *testing.T) {
 		t.Errorf("the filter did not find %s:\n%s", old, list)
 	}
 
-	t.Log("the old agent gets only the values that it does not change")
-	o.wantResult(o.submitAt("local", "dates", "-p", "mjd=1.5"), "2.4600005e+06 1.5")
+	o.upgradeAgentsAndClient()
 	o.asAda("prov", "rerun", old, "--wait") // fails if the output differs
 	exact := o.submitAt("local", "dates", "-p", "jd=2460002.5")
-	eventually(t, "the job waits for a newer agent", func() error { return o.checkJob(exact, "needs a newer consort-agent") })
-	o.wantPhase(exact, uws.Queued)
-	site.agent.stop()
-	o.startSite(site, o.today)
 	o.wantResult(exact, "2460002.5 59000.125") // the default that this version has always had
 }

@@ -1,28 +1,29 @@
 package worldtest
 
-import (
-	"consort/shared/filestamp"
-	"consort/shared/testenv"
-)
+import "consort/shared/testenv"
 
-// releasedWheel is a notebook with the Python package of the release, which reads the notes about undelivered jobs itself.
+// releasedWheel is a notebook with the Python package, which reads the notes about undelivered jobs itself.
 type releasedWheel struct{ notebook string }
 
+func (c *releasedWheel) install(w *scriptWork) {
+	c.notebook = "PYTHONPATH=" + w.fetchWheel() + " " + testenv.Python(w) + " -B notebook.py "
+}
+
 func (c *releasedWheel) store(w *scriptWork) []string {
-	w.fetchWheel()
-	c.notebook = "PYTHONPATH=" + w.wheel + " " + testenv.Python(w) + " -B notebook.py "
+	c.install(w)
 	w.sh(c.notebook + "start old")
 	return nil
 }
 
 func (c *releasedWheel) resume(w *scriptWork) {
+	if w.isBelowFloor() {
+		c.install(w)
+	}
+
 	w.asOperator("site", "drain", "oslo")
 	w.sh(c.notebook + "start new")
 	w.asOperator("site", "resume", "oslo")
-	if filestamp.Identity(w.dir) != "" {
-		w.sh("mv ../wheel ../renamed")
-		w.folder = "projects/renamed"
-	}
+	w.renameProject()
 
 	w.sh("consort status")
 	w.wantPrinted(c.notebook+"wait; cat old.out new.out", "old\nnew")

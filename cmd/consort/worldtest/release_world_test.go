@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -279,3 +281,46 @@ func (o *observatory) job(id string) (job userapi.Job) {
 }
 
 func (o *observatory) batchID(job string) string { return o.job(job).Attempts[0].BatchID }
+
+func (o *observatory) rowsOf(sweep string) []userapi.SweepRow {
+	var list struct{ Rows []userapi.SweepRow }
+	o.must(json.Unmarshal([]byte(o.get("/api/v1/sweeps/"+sweep+"/rows")), &list))
+	return list.Rows
+}
+
+// wantRow waits until a row has a phase, and returns its job.
+func (o *observatory) wantRow(sweep, name string, want uws.Phase) (job string) {
+	o.Helper()
+	eventually(o, fmt.Sprintf("row %s of %s is %s", name, sweep, want), func() error {
+		rows := o.rowsOf(sweep)
+		i := slices.IndexFunc(rows, func(r userapi.SweepRow) bool { return r.Name == name && r.Phase == string(want) })
+		if i < 0 {
+			return fmt.Errorf("the rows are %+v", rows)
+		}
+		job = rows[i].Job
+		return nil
+	})
+	return job
+}
+
+// wantKeptRows waits until some rows have completed. They must still have the given jobs.
+func (o *observatory) wantKeptRows(sweep string, jobs map[string]string) {
+	o.Helper()
+	for row, want := range jobs {
+		if got := o.wantRow(sweep, row, uws.Completed); got != want {
+			o.Errorf("row %s of %s has the job %s, want the job of the release, %s", row, sweep, got, want)
+		}
+	}
+}
+
+// fetchWheel saves the Python package that the coordinator serves, and returns its path.
+func (o *observatory) fetchWheel() string {
+	address := regexp.MustCompile(`/python/\S+\.whl`).FindString(o.get("/python"))
+	request, err := http.NewRequest(http.MethodGet, o.url+address, nil)
+	o.must(err)
+	_, wheel := o.exchange(o.world.http, request)
+
+	path := filepath.Join(o.dir, filepath.Base(address))
+	writeFile(o, path, string(wheel))
+	return path
+}

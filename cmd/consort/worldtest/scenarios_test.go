@@ -72,6 +72,16 @@ const sunspots = "../../../examples/periodogram/sunspots.csv"
 
 var bestPeriod = regexp.MustCompile(`best period +([0-9.]+) yr`)
 
+// showsSolarCycle reports whether the summary of a periodogram has a best period of about 11 years.
+func showsSolarCycle(summary string) bool {
+	match := bestPeriod.FindStringSubmatch(summary)
+	if match == nil {
+		return false
+	}
+	period, err := strconv.ParseFloat(match[1], 64)
+	return err == nil && period >= 10.5 && period <= 11.5
+}
+
 func periodogramAndFold(u *user) {
 	series, err := os.ReadFile(sunspots)
 	if err != nil {
@@ -82,13 +92,10 @@ func periodogramAndFold(u *user) {
 	search := u.submit(first)
 	u.wait(search, uws.Completed)
 	found := u.readResults(search)
+	if !showsSolarCycle(found["summary"]) {
+		u.Fatalf("the summary is %q, want a best period of about 11 years", found["summary"])
+	}
 	match := bestPeriod.FindStringSubmatch(found["summary"])
-	if match == nil {
-		u.Fatalf("the summary is %q", found["summary"])
-	}
-	if period, err := strconv.ParseFloat(match[1], 64); err != nil || period < 10.5 || period > 11.5 {
-		u.Errorf("the best period is %q", match[1])
-	}
 	if !strings.Contains(found["plot"], "<svg") || !strings.Contains(found["periodogram"], "<VOTABLE") {
 		u.Error("the plot is no SVG, or the periodogram no VOTable")
 	}

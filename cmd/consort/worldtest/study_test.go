@@ -27,11 +27,11 @@ func (o *observatory) says(command string, words ...string) {
 	}
 }
 
-// TestStudyOfTwoDays has REBOUND at the site old, whose agent is that of the last release. The site bare lacks it.
+// TestStudyOfTwoDays has REBOUND at the site old, whose agent is that of the current release. The site bare lacks it.
 func TestStudyOfTwoDays(t *testing.T) {
 	testenv.Soak(t)
 	testenv.Need(t, "script")
-	prefix, released := testenv.NeedRebound(t), testenv.Releases(t)[1].Programs(t)
+	prefix, released := testenv.NeedRebound(t), testenv.CurrentRelease(t).Programs(t)
 	t.Parallel()
 	o := &observatory{T: t, old: programs(t)}
 	o.standalone = o.newNode()

@@ -1,0 +1,3 @@
+#!/bin/sh -e
+[ -e cache.out ] || cat start.par >cache.out
+cat cache.out >guess.out
