@@ -44,7 +44,7 @@ type Conflict int
 const (
 	Contested Conflict = iota // they have written different versions, or one has removed what another has written
 	Layout                    // chunks were written for another version of this metadata
-	Doubt                     // one has changed the path, and an older agent does not say whether another one has too
+	Doubt                     // one has changed the path, and the stored results do not say whether another one has too
 )
 
 // Combined is the result of all tasks together.
@@ -248,7 +248,7 @@ func (c *Combined) addStore(merged map[string]string, isWritten map[string]bool,
 	for p, sum := range merged {
 		f := *cmp.Or(sources[p], &File{Path: p, SHA256: sum})
 		f.IsRepeat = isRepeat
-		if !isWritten[p] { // an older agent has not said so
+		if !isWritten[p] { // stored results can lack this mark
 			f.Change = siteapi.PassedOn
 		}
 		c.Files = append(c.Files, &f)

@@ -10,7 +10,7 @@ import (
 )
 
 // projectsFormat is the first StudyFormat whose metadata have the projects of scripts. The records of an earlier format
-// can have them too, because older clients copy the lines of a newer server.
+// can have them too, as they were copied from the server.
 const projectsFormat = 2
 
 // madeFile is a result as a userapi.GroupFile names it.
@@ -45,7 +45,7 @@ func (m *studyGraph) addProject(j JobItems) (inputs, properties []string) {
 	return inputs, properties
 }
 
-// describeJob states OnlyNode as prose, because a new fact would need a format that released clients cannot open.
+// describeJob states OnlyNode as prose, because a new fact would need a new StudyFormat.
 func describeJob(j JobItems) prose {
 	text := "Job " + j.ID + " of " + study.CodeName(j.Code) + "."
 	if j.Project != nil && j.Project.OnlyNode {

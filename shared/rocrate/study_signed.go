@@ -90,7 +90,7 @@ func hasInputs(p *siteapi.FragmentPayload, j *userapi.JobRecord) bool {
 	return slices.Equal(stored, slices.DeleteFunc(p.Inputs, func(f siteapi.File) bool { return f.SHA256 == "" }))
 }
 
-// hasArguments checks the values of an older agent, which has signed only the command. Its arguments that name no input
+// hasArguments checks the values of a stored record that signs only the command. Its arguments that name no input
 // must be there in their order, unless it was cut.
 func hasArguments(p *siteapi.FragmentPayload, source *Source, j *userapi.JobRecord) bool {
 	if source == nil || slices.Contains(p.Argv, "…") || p.Argv == nil {

@@ -17,7 +17,7 @@ const (
 	Read      Access = 2
 )
 
-// NotReported is why reads were not observed if there is no report, as from an older agent.
+// NotReported is why reads were not observed if there is no report, as in some stored jobs.
 const NotReported = "the site has not reported them"
 
 // Reads has an Access for each path of an Index. Directories are NotRead.

@@ -17,8 +17,8 @@ import (
 
 // Summary makes userapi.StepFacts, whatever the order of the jobs. The zero value is ready.
 //
-// The notation of Fixed and Varied is a stored format: servers send it, crates keep it, and the clients of all releases
-// compare it with the records. To show these facts in other words, change Lines.
+// The notation of Fixed and Varied is a stored format: servers send it, crates keep it, and a check
+// compares it with the records. To show these facts in other words, change Lines.
 type Summary struct {
 	facts   userapi.StepFacts
 	columns map[string]*column

@@ -291,7 +291,7 @@ func (c *Client) Definition(ctx context.Context, name string) (*Definition, erro
 	return d, c.getJSON(ctx, "/definitions/"+url.PathEscape(name), nil, d)
 }
 
-// HasScript reports whether a script has a version with a digest. An older server compares only the newest version.
+// HasScript reports whether a script has a version with a digest.
 func (c *Client) HasScript(ctx context.Context, name, digest string) (bool, error) {
 	d := new(Definition)
 	err := c.getJSON(ctx, "/definitions/"+url.PathEscape(name), url.Values{"digest": {digest}}, d)
@@ -342,9 +342,6 @@ func (c *Client) AttemptLog(
 				return fmt.Errorf("the response of %s has no valid %s header", c.base, LogNextHeader)
 			}
 			epoch, _ := strconv.ParseUint(resp.Header.Get(LogEpochHeader), 10, 64) // 0 before the first attempt
-			if attempt > 0 && epoch != attempt {
-				return fmt.Errorf("%s can return only the log of the newest attempt; the server needs an upgrade", c.base)
-			}
 			chunk = &LogChunk{
 				Epoch: epoch,
 				Data:  data, Offset: next - int64(len(data)), Next: next,

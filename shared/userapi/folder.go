@@ -139,12 +139,6 @@ type HeldFiles struct {
 
 // sendFolder sends the files that the server lacks.
 func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder) error {
-	err := c.sendBatch(ctx, f.held(), nil)
-	if IsNotFound(err) || isStatus(err, http.StatusMethodNotAllowed) || hasCode(err, "feature-level") {
-		return notResumable{errors.New("the server is too old")}
-	} else if err != nil {
-		return err
-	}
 	missing, err := c.MissingFiles(ctx, f.holder, f.files)
 	if err != nil {
 		return err

@@ -82,7 +82,7 @@ type batch struct {
 }
 
 // download gets each run of missing files as a tar file. Download does the rest: it checks the files that exist, and it
-// retries or reports whatever went wrong with a tar file. That includes servers that do not offer one.
+// retries or reports whatever went wrong with a tar file.
 func (b *batch) download(ctx context.Context) error {
 	defer b.folders.close()
 	for useTar := true; b.next < b.end; {

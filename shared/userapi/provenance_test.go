@@ -7,8 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -135,28 +133,5 @@ func TestProvJobIsEmbedded(t *testing.T) {
 	if err := json.Unmarshal([]byte(`{"id":"job:x","kind":"job","job":{"id":"x"},"role":"r"}`), &use); err != nil ||
 		use.Job.ID != "x" || use.Role != "r" {
 		t.Errorf("%v %+v", err, use)
-	}
-}
-
-// TestSecretsOfOlderServer: released servers refuse query parameters that they do not know.
-func TestSecretsOfOlderServer(t *testing.T) {
-	c := serve(t, map[string]http.HandlerFunc{"/api/v1/provenance/study/jobs": func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("secrets") {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusBadRequest)
-			fmt.Fprint(w, `{"status": 400, "code": "invalid", "detail": "unknown parameter"}`)
-			return
-		}
-		fmt.Fprint(w, "records")
-	}})
-	to, err := os.Create(filepath.Join(t.TempDir(), "lines"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer to.Close()
-
-	err = c.QueryStudyJobs(t.Context(), StudyQuery{IDs: []string{"a"}, Secrets: true}, to)
-	if got, _ := io.ReadAll(to); err != nil || string(got) != "records" {
-		t.Errorf("got %q, %v; want the records", got, err)
 	}
 }

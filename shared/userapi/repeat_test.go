@@ -34,8 +34,8 @@ func TestRepeatNamesWhatItDrops(t *testing.T) {
 	}
 }
 
-// TestFieldsOfFirstRelease: programs still set the settings in fields of their own, and so does a trial.
-func TestFieldsOfFirstRelease(t *testing.T) {
+// TestSettingsInOwnFields: programs can set some settings in fields of their own, of a submission and of a trial.
+func TestSettingsInOwnFields(t *testing.T) {
 	s := &Submission{
 		Label: "night", Duration: time.Minute, Notify: "mail", Priority: 3, Sites: []string{"a"}, AvoidSites: []string{"b"},
 	}
@@ -47,7 +47,11 @@ func TestFieldsOfFirstRelease(t *testing.T) {
 		Parameters: map[string][]string{}, RunID: "night", Seconds: new(int64(60)), Notify: "mail", Priority: 3,
 		Sites: []string{"a"}, AvoidSites: []string{"b"},
 	}
-	if diff := cmp.Diff(fields, settingFields(s.allSettings())) + cmp.Diff(trial, newTrial(s)); diff != "" {
+	_, ofTrial, err := trial.Split()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(fields, settingFields(s.allSettings())) + cmp.Diff(fields, settingFields(ofTrial)); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 }

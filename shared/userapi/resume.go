@@ -173,9 +173,8 @@ func (s *sender) begin(ctx context.Context) error {
 		s.beginnings++
 		return nil
 	}
-	// An older server lacks the route. Over the quota, one request can still succeed if the user already has the file.
-	if s.beginnings == 0 && (IsNotFound(err) || isStatus(err, http.StatusMethodNotAllowed) ||
-		hasCode(err, "feature-level") || hasCode(err, "over-limit")) {
+	// Over the quota, one request can still succeed if the user already has the file.
+	if s.beginnings == 0 && hasCode(err, "over-limit") {
 		return notResumable{err}
 	}
 	return err
@@ -448,10 +447,7 @@ func (c *Client) SendSweepFile(
 		}
 	}
 	done, err := c.Upload(ctx, Upload{FileName: name, Content: content, Size: f.Size}, t)
-	if errors.Is(err, errNotResumable) && !hasCode(err, "over-limit") {
-		t.noteOneRequest(name, err)
-		return c.UploadSweepFile(ctx, sweep, f, content)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	return c.do(ctx, &request{

@@ -10,8 +10,8 @@ import (
 	"consort/shared/uws"
 )
 
-// Submission and Trial have fields of their own for the settings of the first release. This file converts them. A new
-// setting needs no change here.
+// Submission and Trial have fields of their own for some settings. This file converts them. A new setting needs
+// no change here.
 
 // allSettings returns Settings, completed from the other fields of the submission.
 func (s *Submission) allSettings() setting.Values {
@@ -40,17 +40,10 @@ func settingFields(v setting.Values) []Field {
 	return fields
 }
 
-// newTrial returns the trial of a submission. It uses the trial's own fields where it can, because servers of the first
-// release do not find settings among the parameters.
+// newTrial returns the trial of a submission.
 func newTrial(s *Submission) Trial {
-	v := s.allSettings()
-	t := Trial{
-		Parameters: map[string][]string{}, RunID: orZero(v.Label), Seconds: v.RunLimit, Notify: orZero(v.Notify),
-		Priority: orZero(v.Priority), Sites: v.Sites, AvoidSites: v.AvoidSites,
-	}
-	v.Label, v.RunLimit, v.Notify, v.Priority, v.Sites, v.AvoidSites = nil, nil, nil, nil, nil, nil
-
-	for _, f := range slices.Concat(s.Fields, settingFields(v)) {
+	t := Trial{Parameters: map[string][]string{}}
+	for _, f := range slices.Concat(s.Fields, settingFields(s.allSettings())) {
 		t.Parameters[f.Name] = append(t.Parameters[f.Name], f.Value)
 	}
 	for _, u := range s.Uploads {

@@ -50,7 +50,7 @@ type SiteStatus struct {
 	Downtimes []Downtime `json:"downtimes,omitempty"` // the next one first
 	RunsTests bool       `json:"runsTests"`           // its policy agrees to test jobs
 	Codes     []SiteCode `json:"codes"`               // that it offers, by name
-	// Queues say whether jobs start. They are absent if the site is offline or has an older agent.
+	// Queues say whether jobs start. They are absent if the site is offline.
 	Queues []QueueStatus `json:"queues,omitempty"`
 	// Activity is only for operators, auditors and the site's administrators, because it shows the jobs of others.
 	Activity *SiteActivity `json:"activity,omitempty"`

@@ -51,7 +51,7 @@ type StoredSources struct {
 // SourcesField is the field of UWS with a StoredSources.ID. No parameter can have this name.
 const SourcesField = "SCRIPT-SOURCES"
 
-// StoreSources stores sources for jobs of name@version. A server that cannot store them yet responds "not found".
+// StoreSources stores sources for jobs of name@version.
 func (c *Client) StoreSources(ctx context.Context, ref string, sources ScriptSources) (*StoredSources, error) {
 	stored := new(StoredSources)
 	return stored, c.postRepeatably(ctx, "/scripts/"+url.PathEscape(ref)+"/sources", "", sources, stored)

@@ -2,7 +2,6 @@ package userapi
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -26,11 +25,11 @@ func (c *Client) StudyJobs(ctx context.Context, id string, to *os.File) error {
 	return c.QueryStudyJobs(ctx, StudyOf(id), to)
 }
 
-// StudyQuery chooses the jobs of a study. An older server looks only at the first identifier.
+// StudyQuery chooses the jobs of a study.
 type StudyQuery struct {
 	IDs     []string // of 1 to MaxStudyIDs jobs, results or sweeps
 	Without []string // ids of steps that are left out unless a job is known to have read their outputs
-	Secrets bool     // asks for the lines of JobSecrets, which an older server does not send
+	Secrets bool     // asks for the lines of JobSecrets
 }
 
 // MaxStudyIDs limits StudyQuery.IDs.
@@ -52,7 +51,7 @@ func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) 
 		query.Set("secrets", "true")
 	}
 
-	err := c.do(ctx, &request{
+	return c.do(ctx, &request{
 		method: http.MethodGet, path: APIPrefix + studyPath + "/jobs", query: query, repeatable: true,
 		stallAfter: 10 * time.Minute,
 		consume: func(resp *http.Response) error {
@@ -63,13 +62,6 @@ func (c *Client) QueryStudyJobs(ctx context.Context, q StudyQuery, to *os.File) 
 			return to.Truncate(size)
 		},
 	})
-
-	var problem *Problem
-	if q.Secrets && errors.As(err, &problem) && problem.Status == http.StatusBadRequest { // an older server refuses it
-		q.Secrets = false
-		return c.QueryStudyJobs(ctx, q, to)
-	}
-	return err
 }
 
 // ReadStudyFiles writes the bytes of files to w, one after the other. It continues after a lost connection. The caller

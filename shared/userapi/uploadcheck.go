@@ -29,8 +29,7 @@ type PlannedFile struct {
 // minChecked is the size of all files from which asking first is cheaper than sending them in vain.
 const minChecked = 1 << 20
 
-// checkUpload returns the problem of files that are too large. The upload itself reports all other errors. Older
-// servers do not have the route.
+// checkUpload returns the problem of files that are too large. The upload itself reports all other errors.
 func (c *Client) checkUpload(ctx context.Context, check UploadCheck) error {
 	var total int64
 	for _, f := range check.Files {

@@ -1,8 +1,7 @@
 // Package userapi has the types of the JSON API at /api/v1, and the client that the command line uses.
 //
-// The client creates, runs, aborts and deletes jobs through UWS (see package uws), which all releases have. For
-// everything else, such as logs, sites and provenance, it uses the JSON API. The comments of the types are also those of
-// the OpenAPI document.
+// The client creates, runs, aborts and deletes jobs through UWS (see package uws). For everything else, such as logs,
+// sites and provenance, it uses the JSON API. The comments of the types are also those of the OpenAPI document.
 package userapi
 
 import (
@@ -91,7 +90,7 @@ type Job struct {
 
 	// run-limit if the job was aborted at its time limit; otherwise absent
 	ReasonCode string `json:"reasonCode,omitempty"`
-	// one for each note: input, doubt, used-site, removed or ""; absent if no note has a code, as with older agents
+	// one for each note: input, doubt, used-site, removed or ""; absent if no note has a code
 	NoteCodes []string `json:"noteCodes,omitempty"`
 }
 
@@ -189,7 +188,7 @@ type Error struct {
 	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential, stopped
 	Class   string `json:"class"`
 	Message string `json:"message"` // for people; its wording can change
-	// input, input-too-large, job-size, software, memory, run-limit; absent for other causes, and from older agents
+	// input, input-too-large, job-size, software, memory, run-limit; absent for other causes; a stored job can lack it
 	Code string `json:"code,omitempty"`
 }
 
@@ -253,7 +252,7 @@ type Member struct {
 
 	Modified time.Time `json:"modified,omitzero"` // when a script has written the file, by the clock of its site
 	// Change is "written" if a script has written the file, and "passedOn" if the file is an untouched part of a dataset
-	// or a database that the script has changed. It is empty for a published code, and with an older site or cluster.
+	// or a database that the script has changed. It is empty for a published code, and a stored job can lack it.
 	Change siteapi.Change `json:"change,omitempty"`
 }
 
@@ -391,7 +390,7 @@ type Site struct {
 	Platform string `json:"platform,omitempty"`
 	Glibc    string `json:"glibc,omitempty"`
 
-	// Queues say whether jobs start. They are absent if the site is offline or has an older agent.
+	// Queues say whether jobs start. They are absent if the site is offline.
 	Queues []QueueStatus `json:"queues,omitempty"`
 }
 

@@ -33,8 +33,7 @@ func (a *App) addAuthorityFlag(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&a.caFile, "ca", "", usage)
 }
 
-// authorityFile is not a part of logins.json, because released programs would drop the field when they rewrite that
-// file. The Python package uses the same path.
+// authorityFile returns the path of a saved authority. The Python package uses the same path.
 func (a *App) authorityFile(server string) string { return a.serverFile("authorities", server, ".pem") }
 
 // readCertificates returns the certificates of a PEM or DER file in PEM format, without any private key in the file.

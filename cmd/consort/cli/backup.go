@@ -78,8 +78,6 @@ func (a *App) saveBackup(ctx context.Context, c *userapi.Client, path string, f 
 		s.Path, s.NewFiles, s.NewBytes = path, s.Files, s.Bytes
 	}
 	switch {
-	case f.incremental && userapi.IsNotFound(err):
-		return s, fmt.Errorf("%s cannot make incremental backups; upgrade it first: %w", c.Server(), err)
 	case errors.Is(err, backupfile.ErrDamaged) && (s.Path == "" || !f.incremental):
 		return s, fmt.Errorf("%w; nothing was saved; see the log of the coordinator, and run the command again", err)
 	case err == nil && s.Missing > 0:

@@ -58,11 +58,6 @@ func (a *App) printCluster(status *userapi.Cluster) error {
 	text += filesText(status.Files)
 	text += attentionText(status.Attention)
 	text += notesText(status.Notes)
-	if status.Attention == nil { // an older server
-		for _, problem := range status.Problems {
-			text += "Attention: " + problem + "\n"
-		}
-	}
 	if err := a.printText(text); err != nil || status.Files == nil {
 		return err
 	}

@@ -158,8 +158,7 @@ func (c *crateExport) confirm(ctx context.Context, review *crate.Review) error {
 	if c.export.HasDoubts(review) && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or confirm with --yes."
 		if len(c.export.Report.Named) > 0 {
-			text += " An older job has signed the names of all its files. To hide those names, ask the operator " +
-				"to upgrade the server and its feature level, and then run that step again."
+			text += " An older job has signed the names of all its files. To hide those names, run that step again."
 		}
 		return &advice{errors.New("not confirmed, so the crate was not written"), text}
 	}

@@ -128,8 +128,7 @@ func (a *App) readVersion(ctx context.Context, pathOrName string) (*definition.B
 	return a.fetchVersion(ctx, pathOrName)
 }
 
-var errUnknownScript = errors.New("the server has no script of yours with this name and version, or the server is " +
-	"too old to look it up by name")
+var errUnknownScript = errors.New("the server has no script of yours with this name and version")
 
 func (a *App) fetchVersion(ctx context.Context, ref string) (*definition.Bundle, *userapi.Definition, error) {
 	c, err := a.client()

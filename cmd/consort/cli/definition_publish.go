@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 
@@ -56,9 +55,6 @@ after 30 days. The files of drafts and versions count towards your storage quota
 // offerToWait lets a version wait until the user has answered, so that no job is without a site meanwhile.
 func (a *App) offerToWait(ctx context.Context, c *userapi.Client, b *definition.Bundle) (*userapi.Publication, error) {
 	p, err := c.PublishWhenAllowed(ctx, b)
-	if httpStatus(err) == http.StatusBadRequest {
-		return c.Publish(ctx, b, false) // the server may be too old
-	}
 	if err != nil || len(p.WaitsFor) == 0 {
 		return p, err
 	}

@@ -132,8 +132,7 @@ func (f *inputFolder) storedName(local string) string {
 	return stored
 }
 
-// checkFolders refuses folders for a code that takes none, before they are sent. An older server would take a folder
-// for one tar file.
+// checkFolders refuses folders for a code that takes none, before they are sent.
 func checkFolders(ctx context.Context, c *userapi.Client, s *userapi.Submission) error {
 	if !slices.ContainsFunc(s.Uploads, userapi.Upload.IsFolder) {
 		return nil

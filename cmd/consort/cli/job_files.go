@@ -44,21 +44,13 @@ later jobs ignore. A second snapshot of trace.png is called trace-2.png.`,
 			}
 			list, err := c.RunningFiles(ctx, job.ID, "")
 			if err != nil {
-				return explainMissingRoute(err)
+				return err
 			}
 			return a.printRunningFiles(list)
 		}))
 	cmd.Flags().StringVar(&to, "to", "", "save the snapshot as this new `file`, or in this directory; - is "+
 		"standard output")
 	return cmd
-}
-
-// explainMissingRoute is for the listing of a job that exists.
-func explainMissingRoute(err error) error {
-	if userapi.IsNotFound(err) {
-		return errors.New("this server is too old to show the files of a running job; ask its operator for an upgrade")
-	}
-	return err
 }
 
 func (a *App) getOrListFiles(ctx context.Context, c *userapi.Client, job, file, to string) error {
@@ -68,7 +60,7 @@ func (a *App) getOrListFiles(ctx context.Context, c *userapi.Client, job, file, 
 	}
 	list, listErr := c.RunningFiles(ctx, job, file)
 	if listErr != nil {
-		return explainMissingRoute(listErr)
+		return listErr
 	}
 	if len(list.Files) == 0 || to != "" {
 		return &advice{err, "List the job's files with: consort job files " + job}

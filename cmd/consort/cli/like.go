@@ -13,7 +13,6 @@ import (
 	"consort/shared/definition"
 	"consort/shared/script"
 	"consort/shared/setting"
-	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -110,16 +109,4 @@ func hasForeignSettings(ctx context.Context, c *userapi.Client, job *userapi.Job
 		return false, err
 	}
 	return me.Name != job.Owner, nil
-}
-
-// refusedInputReference returns the input of a submission whose reference a server refused because it does not support
-// definition.InputPrefix, or "".
-func refusedInputReference(p *userapi.Problem, s *userapi.Submission) string {
-	for _, f := range s.Fields {
-		if definition.ParseReference(f.Value).NamesInput() && strings.Contains(p.Detail, f.Name+": ") &&
-			strings.Contains(p.Detail, siteapi.OnlyResultReferences) {
-			return f.Name
-		}
-	}
-	return ""
 }

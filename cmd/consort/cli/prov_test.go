@@ -387,18 +387,6 @@ func TestRerunCompares(t *testing.T) {
 	}
 }
 
-// TestRerunAtOldServer: a server that cannot distinguish an input from a result of the same name gets no job.
-func TestRerunAtOldServer(t *testing.T) {
-	w := newWorld(t)
-	job := w.copyOf(fold, running)
-	job.Inputs = []userapi.Input{{Name: "folded", Source: "upload"}}
-	w.jobs = slices.DeleteFunc(w.jobs, func(j *userapi.Job) bool { return j.ID == running && j != job })
-	if o := w.run("prov", "rerun", running, "-p", "password=x"); o.status != exitFailure || len(w.submitted) != 0 ||
-		!strings.Contains(o.err, "the server is too old") || !strings.Contains(o.err, "-f folded=@FILE") {
-		t.Errorf("got %+v, want no job, and the advice to send the file", o)
-	}
-}
-
 func TestRetract(t *testing.T) {
 	w := newWorld(t)
 	target := fold + "/folded"

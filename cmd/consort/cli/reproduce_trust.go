@@ -18,8 +18,7 @@ func (r *reproduction) trustKey() any {
 	}{r.run.As.Key, r.run.As.Trusted, r.run.As.Unconfined}
 }
 
-// plan plans the reproduction, with trust only for the sites of --site. If jobs can run only without that limit,
-// because the server or the agents are too old for it, plan warns and leaves the limit out.
+// plan plans the reproduction, with trust only for the sites of --site.
 func (r *reproduction) plan(ctx context.Context) error {
 	if !r.run.As.Trusted {
 		return r.run.Plan(ctx)
@@ -29,43 +28,13 @@ func (r *reproduction) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	names := strings.Join(sites, ", ")
-
-	limited, err := r.planFor(ctx, sites)
-	if err != nil {
+	r.run.As.Sites = sites
+	if err := r.run.Plan(ctx); err != nil {
 		return err
 	}
 
-	if tooOld := r.tooOld; tooOld != "" {
-		unlimited, err := r.planFor(ctx, nil)
-		if err != nil {
-			return err
-		}
-		if unlimited > limited {
-			r.say("Warning: %s needs an upgrade, so your permission to run this crate CANNOT BE LIMITED to %s. "+
-				"Anybody with your token could run the crate's jobs at other sites that allow your scripts, "+
-				"including personal sites with an old agent.", tooOld, names)
-			return nil
-		}
-		if _, err := r.planFor(ctx, sites); err != nil {
-			return err
-		}
-	}
-
-	r.say("Your permission to run this crate would be valid only at %s.", names)
+	r.say("Your permission to run this crate would be valid only at %s.", strings.Join(sites, ", "))
 	return nil
-}
-
-// planFor returns how many jobs would run.
-func (r *reproduction) planFor(ctx context.Context, sites []string) (jobs int, _ error) {
-	r.run.As.Sites = sites
-	r.run.Steps = nil
-	err := r.run.Plan(ctx)
-
-	for _, step := range r.run.Steps {
-		jobs += step.Planned
-	}
-	return jobs, err
 }
 
 // resolveSites returns the full names of the sites of --site.

@@ -54,8 +54,7 @@ type scriptRun struct {
 
 	keepsRows bool // a sweep gets a new version, because of changed files that no row has read
 
-	plain      *definition.Bundle // the project's bundle before it was sealed
-	staysPlain bool
+	staysPlain bool // the script is not sealed
 
 	options       []history.Option // as they were typed
 	fromFile      []string         // the names of the options that consort.toml has added

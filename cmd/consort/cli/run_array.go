@@ -32,8 +32,8 @@ var conflicts = map[delivery.Conflict]fileTopic{
 		"files only with --chdir)"),
 	delivery.Layout: warningTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
 		"different versions of its metadata (create the store before you submit the array, or use --chdir)"),
-	delivery.Doubt: warningTopic("one task has changed these files, and you get its version, but the site or the " +
-		"server needs an upgrade to tell whether another task has written the old content again"),
+	delivery.Doubt: warningTopic("one task has changed these files, and you get its version, but the site has not " +
+		"recorded whether another task has written the old content again"),
 }
 
 var displacedVersions = fileTopic{text: "The versions of the other tasks were saved as", isWarning: true}

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/selection"
-	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/userapi"
 )
@@ -52,37 +50,12 @@ func (r *scriptRun) fitChanges() error {
 	return r.beginAgain(selection.Changing.Message(), leftOut, err)
 }
 
-// fitSites adapts the script to an older server, or to sites that would all refuse it.
-func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
-	if r.script.Earlier != nil {
-		return nil
-	}
-	if again := r.fitShell(answers, err); again != nil {
-		return again
-	}
-	if again := r.fitStreams(answers, err); again != nil {
-		return again
-	}
-	if again := r.fitBuilds(answers, err); again != nil {
-		return again
-	}
-	if refusal := r.refuseOlderForParts(answers, err); refusal != nil {
-		return refusal
-	}
-	if isTooNewForServer(err) {
-		return r.fitOlder("the server")
-	}
-	if err != nil || slices.ContainsFunc(answers.Sites, mayRun) {
+// fitSites gives up discovered packages for which all sites refuse the script.
+func (r *scriptRun) fitSites(answers *userapi.SiteAnswers) error {
+	if r.script.Earlier != nil || slices.ContainsFunc(answers.Sites, mayRun) {
 		return nil
 	}
 
-	for _, s := range answers.Sites {
-		if needsNewerAgent(s) {
-			if again := r.fitOlder("the agent of " + s.Site); again != nil {
-				return again
-			}
-		}
-	}
 	for _, s := range answers.Sites {
 		if s.Rule == "packages" && r.script.LeaveOutNewPackages("site "+s.Site+" refuses the packages: "+s.Text) {
 			return errScriptChanged
@@ -91,73 +64,14 @@ func (r *scriptRun) fitSites(answers *userapi.SiteAnswers, err error) error {
 	return nil
 }
 
-// whatIsTooOld names the program that keeps the job from all sites, or returns "".
-func whatIsTooOld(answers *userapi.SiteAnswers, err error) string {
-	if isTooNewForServer(err) {
-		return "the server"
-	}
-	if err != nil || slices.ContainsFunc(answers.Sites, mayRun) {
-		return ""
-	}
-	if old := slices.IndexFunc(answers.Sites, needsNewerAgent); old >= 0 {
-		return "the agent of " + answers.Sites[old].Site
-	}
-	return ""
-}
-
-// fitShell gives up the environment of this shell.
-func (r *scriptRun) fitShell(answers *userapi.SiteAnswers, err error) error {
-	what := whatIsTooOld(answers, err)
-	if what == "" || !r.account.HasShell() {
-		return nil
-	}
-	r.insist("Warning: %s needs an upgrade. Until then, the job gets the environment of a new login, and not the "+
-		"environment of this shell.", what)
-	r.script.UseLogin()
-	return errScriptChanged
-}
-
-// fitBuilds gives up the source archives of the lock.
-func (r *scriptRun) fitBuilds(answers *userapi.SiteAnswers, err error) error {
-	what := whatIsTooOld(answers, err)
-	archives := r.project.Bundle.Definition.Lock.Archives()
-	if what == "" || archives == nil || r.script.NoBuilds {
-		return nil
-	}
-	r.script.NoBuilds = true
-	r.insist("Warning: %s needs an upgrade to build %s from source. Until then, only versions that have wheels are used.",
-		what, strings.Join(archives, ", "))
-	return errScriptChanged
-}
-
-func (r *scriptRun) fitOlder(what string) error {
-	if r.script.IsForOlderSite || r.project.Bundle.Definition.Level() < definition.LevelFourthRelease {
-		return nil
-	}
-	r.unsealFor(what)
-	if r.account.Slurm != nil {
-		r.news.Warnf("Warning: %s needs an upgrade. Until then, a job script's time limit, signals and environment "+
-			"differ from what sbatch would give it.", what)
-	}
-	leftOut, err := r.script.FitOlderSite()
-	warning := "Warning: " + what + " needs an upgrade, so these parts of the project are uploaded only with --with"
-	return r.beginAgain(warning, leftOut, err)
-}
-
-// fitRefusal tries a plainer script if the quota is full, or if an older client may have used the idempotency key.
-// It returns other errors as they are.
+// fitRefusal tries a plainer script if the quota is full. It returns other errors as they are.
 func (r *scriptRun) fitRefusal(ctx context.Context, refusal error) error {
 	problem, isRefused := errors.AsType[*userapi.Problem](refusal)
-	if !isRefused || r.script.Earlier != nil {
-		return refusal
-	}
-	isKeyUsed := problem.Code == "conflict" && r.flags.key != ""
-	if !isKeyUsed && problem.Code != "over-limit" {
+	if !isRefused || problem.Code != "over-limit" || r.script.Earlier != nil {
 		return refusal
 	}
 
 	refused := r.project.Bundle.Digest
-	r.script.IsForOlderSite = r.script.IsForOlderSite || isKeyUsed
 	leftOut, err := r.script.LeaveOutExtras()
 	if err != nil {
 		return err

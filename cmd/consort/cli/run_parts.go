@@ -56,23 +56,6 @@ func (r *scriptRun) readPartFlags() error {
 	return nil
 }
 
-// refuseOlderForParts returns an error if the server or the agents are too old for --checkpoint.
-func (r *scriptRun) refuseOlderForParts(answers *userapi.SiteAnswers, err error) error {
-	switch {
-	case r.asked.Parts.Patterns == nil:
-		return nil
-	case isTooNewForServer(err):
-		return fmt.Errorf("--checkpoint needs an upgrade of the server, which responded: %w", err)
-	case err != nil || slices.ContainsFunc(answers.Sites, mayRun):
-		return nil
-	}
-
-	if i := slices.IndexFunc(answers.Sites, needsNewerAgent); i >= 0 {
-		return fmt.Errorf("--checkpoint needs an upgrade of the agent of %s, and no other site can run the job", answers.Sites[i].Site)
-	}
-	return nil
-}
-
 const rowsStartAfresh = "A row that runs again starts from the beginning. To continue a row, copy its checkpoint " +
 	"files into the working directory, and run the script as a single job with that row's values."
 

@@ -198,22 +198,14 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 	trial.Fields = slices.Concat(trial.Fields, r.script.Rows.FirstResources())
 	for end := time.Now().Add(sitePatience); ; {
 		answers, err := r.c.CheckScript(ctx, r.project.Bundle, trial)
-		if again := r.fitSites(answers, err); again != nil {
-			return again
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			err = r.fitSeal(ctx, trial, answers)
+		if again := r.fitSites(answers); again != nil {
+			return again
 		}
 
 		switch {
-		case userapi.IsNotFound(err):
-			return errNoScripts
-		case err != nil && lacksAfter(err):
-			return errNoAfter
-		case r.script.Array != nil && r.script.IsForOlderSite && isTooNewForServer(err):
-			return fmt.Errorf("the server is too old for job arrays; ask its operator for an upgrade (%w)", err)
-		case err != nil:
-			return err
 		case r.flags.dryRun && r.output == jsonFormat:
 			return cmp.Or(r.printJSON(answers), noSiteError(answers))
 		case r.flags.dryRun:
@@ -244,7 +236,7 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 		lines = append(lines, "A site's administrator can allow your scripts with: "+r.allowCommand(ctx))
 	}
 	for _, s := range answers.Sites {
-		if needsNewerAgent(s) && ids.IsPersonal(s.Site) {
+		if strings.HasPrefix(s.Needs, siteapi.FeatureLevelPrefix) && ids.IsPersonal(s.Site) {
 			lines = append(lines, "Upgrade the site's agent with: consort site connect --upgrade "+
 				ids.ShortSite(s.Site))
 		}

@@ -75,23 +75,10 @@ func (r *scriptRun) askSite(ctx context.Context, q siteapi.FileQuestion) (*sitea
 	q.Key = r.key.Public()
 	q.Signature = r.key.Sign(userkey.OfQuestion(server.ClusterID, r.account.Name, q.Content()))
 	answer, err := r.c.AskSite(ctx, r.account.Name, q)
-	isForPlace := q.Directory+q.Script != "" && q.Trial == nil
-	if isForPlace && (isLastingRefusal(err) || err == nil && answer.Problem == siteapi.UnsignedQuestion) {
-		return nil, r.explainOldSite(ctx)
-	}
 	if err == nil && (answer.Problem != "" || len(answer.Files) != len(q.Paths)) {
 		err = fmt.Errorf("cannot check the files at %s: %s", r.account.Name, answer.Problem)
 	}
 	return answer, err
-}
-
-// explainOldSite is for a question about a place that was not understood. A question that all versions know shows why.
-func (r *scriptRun) explainOldSite(ctx context.Context) error {
-	if _, err := r.askSite(ctx, siteapi.FileQuestion{}); err != nil {
-		return err
-	}
-	return fmt.Errorf("the server or the agent of %s is too old to run a job in place; upgrade the agent with: "+
-		"consort site connect --upgrade %[1]s", ids.ShortSite(r.account.Name))
 }
 
 func (r *scriptRun) readSiteFlags() (err error) {
@@ -200,8 +187,8 @@ func (r *scriptRun) warningsOf(job *userapi.Job, exceptCodes ...string) []string
 		return notes
 	}
 	if last := job.ResultsAttempt(); !last.Running.IsZero() && !last.CollectsAll {
-		notes = append(notes, "the site "+last.Site+" or the server needs an upgrade: files that a script "+
-			"saves above its working directory or in a temporary home directory can be lost, and the outputs' "+
+		notes = append(notes, "the job ran with an earlier version of the agent of "+last.Site+": files that the "+
+			"script saved above its working directory or in a temporary home directory can be lost, and the outputs' "+
 			"modification times can be out of order")
 	}
 	return notes

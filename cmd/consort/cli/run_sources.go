@@ -20,13 +20,6 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 	r.prepareStep(ctx)
 
 	stored, err := r.c.StoreSources(ctx, r.job.Definition, sources)
-	if userapi.IsNotFound(err) {
-		if sources.Files != nil {
-			r.news.Notef("Warning: the server needs an upgrade to record which jobs have produced the uploaded files.")
-		}
-		return nil
-	}
-
 	if isLastingRefusal(err) {
 		r.news.Warnf("Warning: the provenance will not record which commit and jobs the uploaded files come from: %v", err)
 		return nil

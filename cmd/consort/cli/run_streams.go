@@ -117,23 +117,6 @@ func (r *scriptRun) forgetOutputWithoutInput(origin *receive.Origin) {
 	}
 }
 
-// fitStreams gives up the streams if the server, or each site that could run the job, is too old for them.
-func (r *scriptRun) fitStreams(answers *userapi.SiteAnswers, err error) error {
-	what := whatIsTooOld(answers, err)
-	if what == "" {
-		return nil
-	}
-
-	typed := r.script.LeaveOutStreams()
-	if typed == "" {
-		return nil
-	}
-	r.hasWarnedOfInput = true
-	r.insist("Warning: %s needs an upgrade to pass standard input and to record standard output. Until then, write: "+
-		"consort run sh -c %s", what, shellword.Quote(r.script.Line()+typed))
-	return errScriptChanged
-}
-
 // connectStdout lets an origin write to standard output, if that is the file which its job has as an output.
 func (r *scriptRun) connectStdout(origin *receive.Origin) {
 	if r.attach != "" {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -46,7 +47,7 @@ func (r *scriptRun) findObstacle(ctx context.Context) string {
 	case isDown(*site):
 		return "the agent of " + ids.ShortSite(a.Name) + " is offline"
 	case !site.SlurmKeepsQueue:
-		return "the server or the site's agent needs an upgrade"
+		return "the agent of " + ids.ShortSite(a.Name) + " has not reported that it passes jobs to Slurm at once"
 	case site.Problem+site.Closed != "":
 		return "the site accepts no jobs at present (" + site.Problem + site.Closed + ")"
 	case len(r.script.References()) > 0:
@@ -122,12 +123,11 @@ func (a *App) isArrayAt(ctx context.Context, c *userapi.Client, sweep *userapi.S
 	return true
 }
 
-// sayNoArray says that each task is a Slurm job of its own, and what follows from that. why can be empty.
+// sayNoArray says that each task is a Slurm job of its own, and what follows from that. why is empty for a sweep
+// that existed before.
 func (r *scriptRun) sayNoArray(why string) {
 	if r.account.Slurm != nil && r.script.Earlier == nil && len(r.script.Array.Tasks) > 1 {
-		if why == "" {
-			why = "the server needs an upgrade"
-		}
+		why = cmp.Or(why, "the stored sweep is no array in Slurm")
 		r.notify("Each task is submitted as a Slurm job of its own: %s.", safeLine(why))
 	}
 	r.warnOfSingleTasks()

@@ -3,8 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
-	"net/http"
 	"strings"
 	"time"
 
@@ -21,8 +19,6 @@ import (
 // A site needs a moment to report a new policy, so it is asked several times.
 const sitePatience, siteGap = 3 * time.Second, 500 * time.Millisecond
 
-var errNoScripts = errors.New("the server is too old to run scripts; ask its operator for an upgrade")
-
 // scriptServer stores and signs the user's scripts. It implements reproduce.Server.
 type scriptServer struct {
 	*App
@@ -33,8 +29,6 @@ type scriptServer struct {
 
 	firstAsked                              time.Time
 	lacksKey, lacksIsolation, lacksSoftware bool // why sites have refused
-
-	tooOld string // the server or an agent, if a job cannot run for that reason
 }
 
 func (r *scriptServer) Store(ctx context.Context, own *solve.Project) (string, error) {
@@ -98,12 +92,7 @@ func (r *scriptServer) Sites(
 ) (names []string, whyNone string, _ error) {
 	r.firstAsked = cmp.Or(r.firstAsked, time.Now())
 	answers, err := r.c.CheckScript(ctx, b, job)
-	if userapi.IsNotFound(err) {
-		return nil, "", errNoScripts
-	} else if isTooNewForServer(err) && b.Definition.Level() >= definition.LevelFourthRelease {
-		r.tooOld = "the server"
-		return nil, "the server needs an upgrade (" + err.Error() + ")", nil
-	} else if err != nil {
+	if err != nil {
 		return nil, "", err
 	}
 	for _, s := range answers.Sites {
@@ -119,9 +108,6 @@ func (r *scriptServer) Sites(
 	var texts []string
 	for _, s := range answers.Sites {
 		texts = append(texts, s.Site+": "+s.Text)
-		if needsNewerAgent(s) {
-			r.tooOld = "the agent of " + s.Site
-		}
 		r.lacksSoftware = r.lacksSoftware || strings.HasPrefix(s.Needs, siteapi.FeatureSoftware(""))
 		r.lacksKey, r.lacksIsolation = r.lacksKey || s.Rule == "policy", r.lacksIsolation || s.Needs == siteapi.FeatureIsolation
 	}
@@ -135,15 +121,4 @@ func (r *scriptServer) allowCommand(ctx context.Context) string {
 		allow += " --owners " + shellword.Quote(account.Name)
 	}
 	return allow
-}
-
-// isTooNewForServer reports whether the server has refused a valid definition, for its keys or its feature level.
-func isTooNewForServer(err error) bool {
-	problem, isRefused := errors.AsType[*userapi.Problem](err)
-	if !isRefused {
-		return false
-	}
-
-	isUnknownKey := problem.Status == http.StatusBadRequest && strings.Contains(problem.Error(), definition.MainFile)
-	return isUnknownKey || problem.Status == http.StatusConflict
 }

@@ -95,7 +95,7 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 				"hyphens", ids.MaxPersonalName)
 		}
 	}
-	if setting, err := o.c.PersonalSites(ctx); userapi.IsNotFound(err) || err == nil && setting.Limit == 0 && len(o.sites) == 0 {
+	if setting, err := o.c.PersonalSites(ctx); err == nil && setting.Limit == 0 && len(o.sites) == 0 {
 		return &advice{errors.New("this server does not allow personal sites"),
 			"An operator can turn them on with: consort site personal --limit 3"}
 	}
@@ -107,9 +107,6 @@ func (o *siteConnect) connect(ctx context.Context, args []string) error {
 		return &advice{errors.New("this account already has an agent, but for another site, user or server"),
 			"To add another site, use --upgrade, which downloads an agent from the server. " + trustsServer +
 				"; to avoid that, install your own copy with --agent FILE."}
-	}
-	if err := o.checkAgentFlags(); err != nil {
-		return err
 	}
 	token, err := o.invite(ctx)
 	if err != nil {
@@ -148,19 +145,6 @@ func (o *siteConnect) defaultName() string {
 	}
 	cluster, _ := o.shell.Run(`scontrol show config 2>/dev/null </dev/null | sed -n 's/^ClusterName *= *//p'`, nil) // or none
 	return nameOfHost(cluster + "." + o.destination)
-}
-
-// checkAgentFlags fails if the installed agent is too old for the command.
-func (o *siteConnect) checkAgentFlags() error {
-	keepsAgent := slices.Contains(o.installed, o.name) && !o.upgrade
-	if !keepsAgent || !o.cmd.Flags().Changed("constraint") {
-		return nil
-	}
-	help, err := o.shell.Run(o.agentLine("personal", "setup", "--help")+" </dev/null", nil)
-	if err == nil && !strings.Contains(help, "--constraint") {
-		return &advice{errors.New("the site's agent is too old for --constraint"), "Add --upgrade."}
-	}
-	return err
 }
 
 // invite returns a token, or "" if the site is enrolled.

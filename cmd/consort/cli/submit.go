@@ -357,15 +357,6 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 		return adviseResuming(err)
 	case userapi.IsNotFound(err):
 		return &advice{err, "List the available codes with: consort definition ls"}
-	case p != nil && lacksAfter(err):
-		return errNoAfter
-	case p != nil && refusedInputReference(p, s) != "":
-		return &advice{
-			errors.New("the server is too old to copy an input from an earlier job if that job also has a result " +
-				"with the same name"),
-			fmt.Sprintf("Ask its operator for an upgrade, or upload the file again: consort job submit --like JOB "+
-				"-f %s=@FILE", refusedInputReference(p, s)),
-		}
 	case p != nil && p.Status == 400 && ids.IsScript(s.Definition):
 		return err // only "consort run" can give a script other values
 	case p != nil && (p.Status == 400 || p.Code == "missing-parameters"):

@@ -57,7 +57,7 @@ func allSweeps(ctx context.Context, c *userapi.Client) ([]userapi.Sweep, error) 
 		page, err := c.Sweeps(ctx, cmp.Or(cursor, "0"), size)
 		return page.Sweeps, page.Next, err
 	})
-	return all, explainOldServer(err)
+	return all, err
 }
 
 func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) error {
@@ -92,14 +92,6 @@ func runsCode(s *userapi.Sweep, ref string) bool {
 	name, version, hasVersion := strings.Cut(ref, "@")
 	hasName := name == s.Definition || script.IsMeant(s.Script, filepath.Base(name), version)
 	return hasName && (!hasVersion || version == s.DefinitionVersion)
-}
-
-// explainOldServer explains why a route for all sweeps was not found.
-func explainOldServer(err error) error {
-	if userapi.IsNotFound(err) {
-		return &advice{err, "This server may be too old for sweeps. Ask its operator for an upgrade."}
-	}
-	return err
 }
 
 func countsText(c userapi.SweepCounts) string {

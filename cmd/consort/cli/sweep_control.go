@@ -33,8 +33,8 @@ func readLimitFlags(cmd *cobra.Command) userapi.SweepLimits {
 func (a *App) sweepPauseCommand() *cobra.Command {
 	return a.sweepAction("pause NAME", "Stop starting new rows",
 		`Let the running rows of a sweep finish, and start no others until "consort sweep resume". Jobs that are waiting at a
-site are aborted, and their rows get new jobs when you resume. Rows at a site that is offline or has an older agent can
-still start; the command names these sites.`,
+site are aborted, and their rows get new jobs when you resume. Rows at a site that is offline can still start;
+the command names these sites.`,
 		"  consort sweep pause scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.PauseSweep(ctx, args[0]); err != nil {
 				return err

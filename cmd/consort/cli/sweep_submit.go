@@ -135,16 +135,14 @@ func (a *App) submitSweep(cmd *cobra.Command, c *userapi.Client, code string, f 
 }
 
 func explainSweepError(err error, code string) error {
-	switch status := httpStatus(err); {
+	switch {
 	case mayHaveSucceeded(err):
 		return &advice{err, "The sweep may or may not have been created. Run the same command again: it does only " +
 			"what is missing."}
-	case status != 0 && lacksAfter(err):
-		return errNoAfter
-	case status == 400:
+	case httpStatus(err) == 400:
 		return &advice{err, "Nothing was started. See the parameters and inputs with: consort definition show " + code}
 	}
-	return explainOldServer(err)
+	return err
 }
 
 // sweepRequest reads the flags. It adds the files that they name to files, and returns the definition, too.

@@ -32,7 +32,7 @@ func (a *App) hasColour() bool {
 }
 
 // codeName returns the name of a code for standard output. Pipes get the stored name of a script, and a terminal gets
-// the name that the server has given for people. Older servers give none.
+// the name that the server has given for people.
 func (a *App) codeName(stored, shown string) string {
 	if !isTerminal(a.Out) {
 		return stored

@@ -314,10 +314,6 @@ func (w *world) create(rw http.ResponseWriter, r *http.Request) {
 		http.Error(rw, `series: "no-such-file.csv": is neither a file nor a reference`, 400)
 		return
 	}
-	if strings.Contains(string(body), "input%3Afolded") { // as the first release answers
-		http.Error(rw, `invalid request: folded: "consort:j/input:folded": must be consort:<job>/<result>`, 400)
-		return
-	}
 	w.submitted = append(w.submitted, string(body))
 	if w.newJob == nil {
 		made := &userapi.Job{ID: fresh, Definition: r.PathValue("name"), Phase: "COMPLETED", Created: at(200)}

@@ -2,7 +2,6 @@ package scripttest
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
 	"consort/shared/testenv"
@@ -50,38 +49,6 @@ func TestOwnExtension(t *testing.T) {
 	u.ok("consort run --with fast/answer.h a.py; rm .gitignore", "answer 43 None")
 	u.want(125, "sed -i s/43/unknown/ fast/answer.h; consort run a.py",
 		"cannot build fast-1.zip: fast/answer.h:1", "undeclared", "!will try", "!Linking")
-}
-
-func TestArchiveWithOlderPrograms(t *testing.T) {
-	testenv.Soak(t)
-	old := testenv.Release{Commit: "d4ded39b7c20150739fa8872242d8ff0a281735d"}.Programs(t)
-
-	t.Run("server", func(t *testing.T) {
-		u := newUser(t, testenv.NeedChannel(t)...)
-		u.startDevOf(old.Consort, "")
-		u.until("consort site ls | grep -q online")
-		u.runsWithWheel("the server")
-	})
-	t.Run("agent", func(t *testing.T) {
-		f := newFederation(t)
-		f.alice.env = append(f.alice.env, testenv.NeedChannel(t)...)
-		f.operator.env = append(f.operator.env, "PATH="+filepath.Dir(old.Consort)+":/usr/bin:/bin")
-		f.addSite("paris", "~/old")
-		f.operator.ok("consort-agent --config ~/old/agent.toml allow --yes --scripts --key " + f.alice.ok("consort key"))
-		f.alice.until("consort run --dry-run true")
-		f.alice.runsWithWheel("the agent of paris")
-	})
-}
-
-// runsWithWheel runs a script with a package whose newest version has only a source archive.
-func (u *user) runsWithWheel(tooOld string) {
-	u.ok(`mkdir -p ~/index ~/tabulate-99; cd ~; touch tabulate-99/c.c
-		echo 'from setuptools import *; setup(name="tabulate", version="99", ext_modules=[Extension("c", ["c.c"])])' \
-			>tabulate-99/setup.py
-		tar czf index/tabulate-99.tar.gz tabulate-99`)
-	u.ok(`printf -- "--find-links $HOME/index\ntabulate\n" >requirements.txt
-		echo 'import tabulate; print("version", tabulate.__version__)' >a.py; consort run a.py`,
-		tooOld+" needs an upgrade to build tabulate from source", "version 0.")
 }
 
 // The packages take turns, because each build needs much memory.

@@ -327,19 +327,19 @@ func TestCrateAfterExpiry(t *testing.T) {
 }
 
 // addOslo adds a second site that runs the scripts of alice, with a line at the top of its agent.toml.
-func (f *federation) addOslo(agent, line string) {
+func (f *federation) addOslo(line string) {
 	key := f.alice.ok("consort key")
 	f.allow("--scripts --key " + key)
 	f.operator.ok(`consort -q site add -o json oslo | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
-		` + agent + ` enroll --server $CONSORT_SERVER --token-file - --batch local --dir ~/oslo
-		sed -i '1i ` + line + `' ~/oslo/agent.toml; ` + agent + ` --config ~/oslo/agent.toml allow --yes --scripts --key ` + key)
-	f.operator.serve(agent + " run --config ~/oslo/agent.toml")
+		consort-agent enroll --server $CONSORT_SERVER --token-file - --batch local --dir ~/oslo
+		sed -i '1i ` + line + `' ~/oslo/agent.toml; consort-agent --config ~/oslo/agent.toml allow --yes --scripts --key ` + key)
+	f.operator.serve("consort-agent run --config ~/oslo/agent.toml")
 	f.alice.until("consort run --dry-run --site oslo true && consort run --dry-run --site rome true")
 }
 
 func TestCrateOfUnobservedJobs(t *testing.T) {
 	f := newFederation(t)
-	f.addOslo("consort-agent", "ignore_reads = true")
+	f.addOslo("ignore_reads = true")
 	u := f.alice
 	u.ok(`echo 'date +%N >scooped # Spica' >trial.sh; echo 'seq 7 >chain' >fit.sh; echo 'cat -n chain >fig' >plot.sh
 		for step in trial fit plot; do consort run --site oslo $step.sh; done`)
@@ -351,18 +351,8 @@ func TestCrateOfUnobservedJobs(t *testing.T) {
 	u.want(3, crateOf+"fig --without scooped --without chain --yes; consort reproduce --site rome -y ~/s.crate.zip", "fig: not run")
 }
 
-func TestSealCostsNoSite(t *testing.T) {
-	testenv.Soak(t)
-	f := newFederation(t)
-	f.addOslo(testenv.Releases(t)[2].Programs(t).Agent, "#")
-
-	f.alice.ok("consort run true", "the agent of oslo needs an upgrade")
-	f.alice.ok("consort run --site oslo true", "runs at oslo")
-	f.alice.ok("consort run --site rome true", "!upgrade")
-}
-
-// TestCrateAndTheLastRelease has jobs that the released client has submitted, and the released server.
-func TestCrateAndTheLastRelease(t *testing.T) {
+// TestStoredJobsAndCrateOfThirdRelease has unsealed jobs, and a crate of format 1.
+func TestStoredJobsAndCrateOfThirdRelease(t *testing.T) {
 	testenv.Soak(t)
 	released := testenv.Releases(t)[2].Programs(t)
 	u := atDev(t)
@@ -378,13 +368,8 @@ func TestCrateAndTheLastRelease(t *testing.T) {
 
 	old := newUser(t)
 	old.startDevOf(released.Consort, "")
-	old.until("consort site ls | grep -q online")
-	old.ok("cp "+u.home+"/study/work/{plot.sh,in,notes.md} .; consort run plot.sh", "will show the names of all uploaded files")
-	old.want(1, crateOf+"fig", "cannot tell whether", "  in\n  notes.md\n", "not confirmed")
-	old.ok(crateOf + "fig --without notes.md --yes")
-	wantNotInCrate(old, "Vega")
-	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "fig: identical", "(supply them with --input FILE): notes.md")
-
+	old.until(released.Consort + " site ls | grep -q online")
+	old.ok("cp " + u.home + "/study/work/{plot.sh,in,notes.md} .; " + released.Consort + " run plot.sh")
 	old.ok(released.Consort + strings.TrimPrefix(export, "consort") + "fig")
 	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "is consistent", "fig: identical", "!Warning")
 }

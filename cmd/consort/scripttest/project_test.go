@@ -35,24 +35,16 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 	u.ok("truncate -s 101M ../cube; git add ..; consort run -q fit.sh 3", "only with --yes: ../cube\n", "3:more")
 }
 
-// TestProjectAndTheLastRelease has a command of the released client continued by this one, and the reverse for servers.
-func TestProjectAndTheLastRelease(t *testing.T) {
+func TestStoredSweepOfThirdRelease(t *testing.T) {
 	testenv.Soak(t)
 	released := testenv.Releases(t)[2].Programs(t).Consort
-	const scan, keyed = " run --name scan --each n=1,2 ", " run --key k -d ~/o fit.sh 3"
+	const scan = " run --name scan --each n=1,2 "
 
 	u := atDev(t)
 	u.ok(withData + "echo logs/ >.gitignore; mkdir -p logs/old")
-	u.ok(released + keyed + "; consort" + keyed + "; test $(consort job ls | grep -c COMPLETED) = 1")
 	u.ok(released + scan + "fit.sh {n}")
 	u.ok("consort"+scan+"--replace fit.sh {n}", "nothing is missing", "created without these files")
 	u.ok("consort"+scan+"--again fit.sh {n}; cat scan/1/out", "1:flux")
-
-	old := newUser(t)
-	old.startDevOf(released, "")
-	old.until("consort site ls | grep -q online")
-	old.ok(withData+"consort run fit.sh 1", "the server needs an upgrade", "--with: ../data", "Downloaded: out")
-	old.ok("consort run --with ../data fit.sh 1", "1:flux")
 }
 
 func TestAbortOnExit(t *testing.T) {

@@ -1,8 +1,6 @@
 package scripttest
 
 import (
-	"crypto/rand"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -165,42 +163,20 @@ func (c *cluster) usesLoginElsewhere(t *testing.T) {
 	c.ada.in(t).ok("cat ~/elsewhere", "red unset")
 }
 
-func TestShellWithOlderPrograms(t *testing.T) {
+func TestStoredArrayOfFourthRelease(t *testing.T) {
 	testenv.Soak(t)
 	needHabitCluster(t)
 	c := newHabitCluster(t, nil)
 	old := testenv.Release{Commit: "d4ded39b7c20150739fa8872242d8ff0a281735d"}.Programs(t).CopyTo(t, c.Dir+"/old")
 
 	const (
-		shell  = "export SEED=1 STAR=Vega; "
-		submit = ` sbatch --wait --export=ALL,SEED --wrap 'echo "$SEED ${STAR-unset}" >seen; test -e fixed'`
-		array  = submit + " --name earlier --array=1"
+		shell = "export SEED=1 STAR=Vega; "
+		array = ` sbatch --wait --export=ALL,SEED --wrap 'echo "$SEED ${STAR-unset}" >seen; test -e fixed' --name earlier --array=1`
 	)
-	runsInLogin := func(u *user, command string, words ...string) {
-		u.Helper()
-		u.ok(shell+"touch fixed; "+command+"; cat seen; rm seen; "+noShells,
-			append(words, "1 unset", "from your shell: STAR", "stored unencrypted with the job: SEED")...)
-	}
-
-	t.Run("array of the older client", func(t *testing.T) {
-		ada := c.ada.in(t)
-		ada.want(1, shell+old.Consort+array)
-		runsInLogin(ada, "consort"+array)
-		ada.ok(shell+"consort"+array+" --again; cat seen", "1 Vega", "!from your shell")
-		ada.until(noShells)
-	})
-	t.Run("agent", func(t *testing.T) {
-		ada := c.ada.in(t)
-		ada.ok("consort site connect --upgrade --agent " + old.Agent)
-		ada.until("consort site ls -o json | grep -q d4ded39b")
-		runsInLogin(ada, "consort"+submit, "the agent of tycho.alice needs an upgrade")
-	})
-	t.Run("server", func(t *testing.T) {
-		ada := c.ada.in(t)
-		ada.env = append(slices.Clone(ada.env), "CONSORT_TOKEN="+rand.Text()+rand.Text())
-		ada.startDevOf(old.Consort, "--token $CONSORT_TOKEN")
-		ada.ok("consort site connect --name later --restart none --agent $(which consort-agent)")
-		const inNewProject = "cd $(mktemp -dp ~); touch fixed; " // the first project has heard of the variables
-		runsInLogin(ada, inNewProject+"consort"+submit, "the server needs an upgrade")
-	})
+	ada := c.ada.in(t)
+	ada.want(1, shell+old.Consort+array)
+	ada.ok(shell+"touch fixed; consort"+array+"; cat seen; rm seen; "+noShells,
+		"1 unset", "from your shell: STAR", "stored unencrypted with the job: SEED")
+	ada.ok(shell+"consort"+array+" --again; cat seen", "1 Vega", "!from your shell")
+	ada.until(noShells)
 }

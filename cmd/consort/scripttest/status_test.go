@@ -201,18 +201,17 @@ func refusedSources(u *user) {
 	}
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(server) }}
 
-	for status, warning := range map[int]string{http.StatusNotFound: "!Warning", http.StatusRequestEntityTooLarge: "will not record"} {
-		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if strings.HasSuffix(r.URL.Path, "/sources") {
-				w.WriteHeader(status)
-				return
-			}
-			forward.ServeHTTP(w, r)
-		}))
-		u.Cleanup(proxy.Close)
-		// This process also serves the accounts of other tests, so "consort dev" may not take it for its owner.
-		u.ok("consort run -q --token-file ~/.local/state/consort/dev/coordinator/owner-token --server "+proxy.URL+" echo it ran", "it ran", warning)
-	}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/sources") {
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	u.Cleanup(proxy.Close)
+	// This process also serves the accounts of other tests, so "consort dev" may not take it for its owner.
+	u.ok("consort run -q --token-file ~/.local/state/consort/dev/coordinator/owner-token --server "+proxy.URL+" echo it ran",
+		"it ran", "will not record")
 }
 
 func TestStatusWithUnknownReads(t *testing.T) {

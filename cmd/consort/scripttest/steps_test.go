@@ -127,7 +127,6 @@ func TestDownloadedResultIsAStep(t *testing.T) {
 func TestCratesOfProjectsForOthers(t *testing.T) {
 	testenv.Soak(t)
 	testenv.Need(t, "python3")
-	released := testenv.Releases(t)[2].Programs(t).Consort
 	u := atDev(t)
 	u.ok("seq 6 | split -l1; touch empty; " + commitAll + fitAndPlot + `echo 'cat x?? fig.txt >all' >all.sh
 		consort run --name all --each n=1,2 all.sh {n}`)
@@ -141,10 +140,4 @@ func TestCratesOfProjectsForOthers(t *testing.T) {
 	if problems := schemas.CrateProblems(t, u.home+"/one", u.home+"/bare", u.home+"/full"); problems != "" {
 		t.Errorf("want valid crates, got:\n%s", problems)
 	}
-
-	old := `consort() { ` + released + ` "$@"; }; `
-	u.want(1, old+runCrate, "needs a newer consort")
-	u.want(1, old+export+"fig.txt", "script.seal: unknown key") // it would publish the salt
-	u.want(1, old+"consort run fit.sh; "+export+"out/chain.txt; "+runCrate, "first step that differs is 1, the job of fit")
-	u.want(1, runCrate+" --name today", "job of fit: different")
 }

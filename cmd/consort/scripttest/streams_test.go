@@ -1,10 +1,7 @@
 package scripttest
 
 import (
-	"path/filepath"
 	"testing"
-
-	"consort/shared/testenv"
 )
 
 // withModel begins a project whose script sorts its standard input. Git ignores both the input and the table.
@@ -84,26 +81,6 @@ func TestCommandsAroundStreams(t *testing.T) {
 		consort run cp consort:$(grep -om1 'j0[0-9a-z]*' ~/said)/files/table.dat copy.txt; echo quince >>input.dat`)
 	u.ok(in+"consort status", "consort run model.sh <input.dat >table.dat", "status again", "!--detach", "!consort run cp")
 	u.ok(in+"consort run model.sh <input.dat >table.dat; consort status", "consort run cp")
-}
-
-func TestStreamsWithOlderPrograms(t *testing.T) {
-	old := testenv.Release{Commit: "d4ded39b7c20150739fa8872242d8ff0a281735d"}.Programs(t)
-	const run = "echo pear >input.dat; consort run sh -c 'echo lines: $(wc -l)' <input.dat >table.dat; cat table.dat"
-
-	t.Run("server", func(t *testing.T) {
-		u := newUser(t)
-		u.startDevOf(old.Consort, "")
-		u.until("consort site ls | grep -q online")
-		u.ok(run, "the server needs an upgrade to pass standard input", "lines: 0")
-	})
-	t.Run("agent", func(t *testing.T) {
-		f := newFederation(t)
-		f.operator.env = append(f.operator.env, "PATH="+filepath.Dir(old.Consort)+":/usr/bin:/bin")
-		f.addSite("paris", "~/old")
-		f.operator.ok("consort-agent --config ~/old/agent.toml allow --yes --scripts --key " + f.alice.ok("consort key"))
-		f.alice.until("consort run --dry-run true")
-		f.alice.ok(run, "the agent of paris needs an upgrade to pass standard input", "lines: 0")
-	})
 }
 
 func TestStatusVouchesOnlyForWholeCommands(t *testing.T) {

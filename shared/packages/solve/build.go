@@ -71,7 +71,7 @@ func (p *Project) buildPure(
 		return packages.Package{}, err
 	}
 	mark := filepath.Join(p.Cache, "packages", "compiled-"+packages.Fingerprint(key))
-	if exists(mark) && !p.NoBuilds && p.update == nil {
+	if exists(mark) && p.update == nil {
 		return packages.Package{}, errCompiled
 	}
 
@@ -95,9 +95,7 @@ func (p *Project) buildWheel(
 	// setuptools would take old and deleted modules from the folder "build" of an earlier run.
 	settings := filepath.Join(dir, "setup.cfg")
 	env, text := []string{"DIST_EXTRA_CONFIG=" + settings}, "[build]\nbuild_base = "+filepath.Join(dir, "build")
-	if why != forList || !p.NoBuilds {
-		env = append(env, noCompilers...)
-	}
+	env = append(env, noCompilers...)
 	info, _ := os.Stat(source)
 	isForScript := why == forMetadata || len(p.Lists) > 0
 	if info != nil && info.IsDir() && (isForScript || !hasEggInfo(source)) {
@@ -128,24 +126,14 @@ func (p *Project) buildWheel(
 		if isOfNetwork(err) || ctx.Err() != nil {
 			return pkg, fmt.Errorf("%s cannot be built: %w", name, err)
 		}
-		isCompiled := strings.Contains(err.Error(), noCompiler) || !p.NoBuilds && hasCompiledSources(source)
+		isCompiled := strings.Contains(err.Error(), noCompiler) || hasCompiledSources(source)
 		if !isCompiled {
 			return pkg, p.cannotBuild(name, err)
 		}
 	}
 	built, _ := fs.Glob(os.DirFS(dir), "*-none-any.whl") // the pattern is valid
-	if len(built) != 1 && !p.NoBuilds {
-		return pkg, errCompiled
-	}
-	if len(built) != 1 && why == forMetadata {
-		return pkg, fmt.Errorf("the package %s has compiled extensions, so a job cannot import it from the job's "+
-			"copy of the project. Build a manylinux wheel with cibuildwheel and list that file in a "+
-			"requirements.txt, or install the package in an image and add --image FILE.sif", name)
-	}
 	if len(built) != 1 {
-		return pkg, &buildError{words: fmt.Sprintf("%s has compiled code, so a build on this machine would not "+
-			"work on %s; %s",
-			name, pythonOf(e), p.compiledAdvice())}
+		return pkg, errCompiled
 	}
 	pkg.File, pkg.Channel = built[0], fromLocal
 	plain, err := repack(filepath.Join(dir, pkg.File))

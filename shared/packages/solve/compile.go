@@ -176,7 +176,7 @@ func (p *Project) compile(ctx context.Context, t python, requirements, constrain
 		"--python-version=" + t.version, "--python-platform=" + t.platform(),
 	}, options...)
 	out, err := p.uv(ctx, noCompilers, args...)
-	if err != nil && !p.NoBuilds && strings.Contains(err.Error(), noCompiler) { // some backends compile for the metadata
+	if err != nil && strings.Contains(err.Error(), noCompiler) { // some backends compile for the metadata
 		out, err = p.uv(ctx, nil, args...)
 	}
 	if err == nil || isOfNetwork(err) {

@@ -117,14 +117,13 @@ func testVersions(a *author) {
 
 	for i, c := range []struct {
 		list, python, want, note string
-		isAsUV, noBuilds         bool
+		isAsUV                   bool
 	}{
 		{list: "pip: [arr==1, drift<3]", want: "3.12 arr==1 drift==2", isAsUV: true},
 		{list: "pip: [sky, aged]", want: "3.12 aged==2 arr==1 setuptools==30 sky==1", note: "replaces version", isAsUV: true},
 		{list: "pip: [closed, setuptools==30]", python: "~=3.10", want: "3.12 closed==1 setuptools==30"},
 		{list: "pip: [drift, --prefer-binary]", python: "3.12.999", want: "3.12 drift==0.9", note: "asks for Python 3.12.999"},
 		{list: "plot, pip: [py-base, late]", want: "3.13 base==2 late==2 plot==1", note: "so the site builds it"},
-		{list: "plot, pip: [py-base, late]", noBuilds: true, want: "3.13 base==2 late==1 plot==1", note: "version 2 has no wheel"},
 		{list: "plot=1=mac_0, pip: [py-base==1]", want: "3.13 base==1 plot==1", note: "no build mac_0"},
 		{list: "pip: [own-1-py3-none-any.whl]", want: "3.13 lib==7 own==1"},
 	} {
@@ -132,7 +131,6 @@ func testVersions(a *author) {
 		a.write(a.dir+"/"+file, "dependencies: ["+c.list+"]")
 		p := a.step(".", file)
 		p.Python = c.python
-		p.NoBuilds = c.noBuilds
 		_, notes := a.lockStep(p)
 		if got := versions(p); got != c.want || !strings.Contains(notes, c.note) {
 			a.Errorf("%s locks %s, want %s and %q in:\n%s", c.list, got, c.want, c.note, notes)
@@ -148,14 +146,6 @@ func testVersions(a *author) {
 		if c.isAsUV {
 			a.compareWithUV(p)
 		}
-	}
-
-	a.write(a.dir+"/r.txt", "late==2")
-	older := a.step(".", "r.txt")
-	older.NoBuilds = true
-	text := fmt.Sprint(older.LockInCache(a.Context(), nil))
-	if !strings.Contains(text, "has compiled code") || strings.Contains(text, "conda = ") {
-		a.Errorf("want advice about compiled code that fits a script: %s", text)
 	}
 }
 
@@ -280,14 +270,6 @@ func testEditable(a *author) {
 	a.lockStep(a.step(".", "plain.txt"))
 	if left := a.run(a.dir, "ls", "r"); left != "lib\nsetup.py\n" {
 		a.Errorf("want no new files after an ordinary build:\n%s", left)
-	}
-
-	a.write(a.dir+"/r/setup.py", setup("renamed", "4", extension))
-	a.write(a.dir+"/r/fast.c", "")
-	p = a.step(".", "r.txt")
-	p.NoBuilds = true
-	if err := p.LockInCache(a.Context(), nil); !strings.Contains(fmt.Sprint(err), "compiled extensions") {
-		a.Errorf("got %v, want that an older site gets no compiled extensions", err)
 	}
 }
 

@@ -35,9 +35,6 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	if err != nil {
 		return err
 	}
-	if p.NoBuilds && readLock(path).Archives() != nil {
-		path = p.cachedLock([]string{filepath.Base(path), "only wheels"})
-	}
 	turn, err := p.waitForTurn(ctx, path)
 	if err != nil {
 		return err

@@ -59,9 +59,6 @@ type Project struct {
 	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
 	HashImage func(path string) (sha256 string, size int64, err error)
 
-	// NoBuilds is for a server or agent that cannot build source archives. The lock then has only wheels.
-	NoBuilds bool
-
 	// IsEarlierOwn means that this machine has signed Earlier. Otherwise its lock is used only if the cache has the same.
 	IsEarlierOwn bool
 

@@ -154,7 +154,7 @@ func (p *Project) wheelOf(
 		return pkg, fmt.Errorf("%w; give a directory or wheel on this machine, or the package's name in an index", err)
 	}
 	for _, old := range p.locked(e.Platform) {
-		if state.isOf(old) && !hasVariable(r.Source) && p.has(old.SHA256) && (old.Kind == packages.Wheel || !p.NoBuilds) {
+		if state.isOf(old) && !hasVariable(r.Source) && p.has(old.SHA256) {
 			return old, nil
 		}
 	}

@@ -73,7 +73,7 @@ func (p *Project) pathForSolver(pkg packages.Package) string {
 }
 
 // IsBareStub reports whether a stub wheel in the user's cache has only the project's name, authors and dependencies.
-// A stub can also have scripts and data, and the stub of an earlier release has the README.
+// A stub can also have scripts and data, and a stored stub can have the README.
 func IsBareStub(pkg packages.Package) bool {
 	p := new(Project)
 	if p.chooseCache() != nil {

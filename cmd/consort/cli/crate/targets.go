@@ -51,8 +51,7 @@ func (e *Export) setSubjects(targets []Target, found map[Target]rocrate.Subject)
 	for _, t := range targets {
 		subject, isFound := found[t]
 		if !isFound && len(targets) > 1 {
-			return errors.New("the server did not return the steps that led to " + t.Name + "; an older server needs " +
-				"an upgrade to export a crate of several jobs")
+			return errors.New("the server did not return the steps that led to " + t.Name)
 		}
 		if isFound && !slices.Contains(e.study.Subjects, subject) {
 			e.study.Subjects = append(e.study.Subjects, subject)

@@ -26,7 +26,7 @@ type Kind string
 const (
 	Run      Kind = "run"
 	Download Kind = "download"
-	Older    Kind = "older"   // an older client has recorded only the outputs
+	Older    Kind = "older"   // from a stored record that has only the outputs
 	InPlace  Kind = "inPlace" // a job that runs in place, which has only its Submission
 
 	olderProducts Kind = "produced" // see released.go
@@ -39,7 +39,7 @@ type Step struct {
 	Federation string `json:"federation"`
 	ID         string `json:"id"` // of the job or sweep
 	Sweep      string `json:"sweep,omitempty"`
-	Version    string `json:"version,omitempty"` // of the script; older clients record it only for sweeps
+	Version    string `json:"version,omitempty"` // of the script; stored steps of single jobs can lack it
 	Title      string `json:"title,omitempty"`   // unless Kind is Run; it can come from a server
 
 	Place `json:"-"` // is in the head

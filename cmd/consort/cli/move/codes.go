@@ -178,7 +178,7 @@ func (m *mover) publish(ctx context.Context, c *code, v *version, have []stored)
 	}
 	number := o.Version
 	if !m.DryRun {
-		if err := m.closeAhead(ctx, c); err != nil {
+		if err := m.close(ctx, c); err != nil {
 			return err
 		}
 		published, err := m.To.Publish(ctx, converted.Bundle, v.Kind == installation.Unchecked)

@@ -3,9 +3,7 @@ package move
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"consort/cmd/consort/cli/move/installation"
@@ -16,12 +14,7 @@ import (
 // tokens, and users who provably came from this installation.
 func (m *mover) endAccounts(ctx context.Context) error {
 	earlier, err := m.To.EarlierImports(ctx)
-	var p *userapi.Problem
-	if errors.As(err, &p) && (p.Status == http.StatusNotFound || p.Status == http.StatusMethodNotAllowed) {
-		m.note("user", "all", "tokens and users that were removed in OPUS since an earlier import remain active; "+
-			"the server needs an upgrade")
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return fmt.Errorf("list the imported accounts: %w", err)
 	}
 

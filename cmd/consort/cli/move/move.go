@@ -102,12 +102,9 @@ func Run(ctx context.Context, c Config) (*Summary, error) {
 	return &m.Summary, nil
 }
 
-// checkServer fails before anything has changed if the caller is no operator, or the feature level is too low.
+// checkServer fails before anything has changed if the caller is no operator.
 func (m *mover) checkServer(ctx context.Context) error {
 	_, err := m.To.CheckImport(ctx, m.source, []string{"0"})
-	if userapi.IsNotFound(err) {
-		return fmt.Errorf("%s does not support imports; upgrade it first: %w", m.To.Server(), err)
-	}
 	return err
 }
 

@@ -2,10 +2,8 @@ package move
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 
 	"consort/shared/userapi"
@@ -84,18 +82,6 @@ func (m *mover) restrictAll(ctx context.Context) error {
 			m.Restricted = append(m.Restricted, c.name)
 		}
 	}
-	return nil
-}
-
-// closeAhead is close before a version is published. An older server refuses that for a new name.
-func (m *mover) closeAhead(ctx context.Context, c *code) error {
-	err := m.close(ctx, c)
-	var p *userapi.Problem
-	if c.exists || !errors.As(err, &p) || p.Status >= http.StatusInternalServerError || userapi.IsTemporary(err) {
-		return err
-	}
-	m.note("code", c.old, "the code gets its access rule only after it is published, so it is briefly open to all "+
-		"users; if this import is interrupted, repeat it immediately (%v)", p)
 	return nil
 }
 

@@ -206,7 +206,7 @@ func (s *Script) Project(ctx context.Context, update *solve.Update) (*solve.Proj
 	return nil, first
 }
 
-// earlierPlan returns the plan of the stored sweep.
+// earlierPlan returns the plan of the stored sweep, unless the command or the project has another list by now.
 func (s *Script) earlierPlan() (_ plan, isKept bool) {
 	if s.Earlier == nil {
 		return plan{}, false
@@ -215,18 +215,35 @@ func (s *Script) earlierPlan() (_ plan, isKept bool) {
 	d := &s.dependencies
 	earlier := s.Earlier.Definition
 	from := cmp.Or(earlier.Packages, new(packages.Table)).From
-	hasLauncher := earlier.Run.Command[0].List[0] == d.project.Launcher.Tool
 	if i := slices.IndexFunc(d.needless, func(p plan) bool { return p.File == from }); i >= 0 {
 		return d.needless[i], true
 	}
-	i := slices.IndexFunc(d.plans, func(p plan) bool { return p.File == from && (p.isFallback || !hasLauncher) })
-	if i < 0 {
+
+	hasLauncher := earlier.Run.Command[0].List[0] == d.project.Launcher.Tool
+	found := slices.IndexFunc(d.plans, func(p plan) bool { return p.File == from && !p.isFallback })
+	var kept plan
+	switch {
+	case found >= 0 && !hasLauncher:
+		kept = d.plans[found]
+	case s.isLiteralList(from):
+		kept = plan{Source: lists.Plain(from), isFallback: true}
+	default:
 		return plan{}, false
 	}
-	if best := d.plans[0].File; best != from {
-		s.Notef("The sweep was created without %s, and continues without it. To use that file, add --again.", best)
+
+	if len(d.plans) > 0 && d.plans[0].File != from {
+		s.Notef("The sweep was created without %s, and continues without it. To use that file, add --again.", d.plans[0].File)
 	}
-	return d.plans[i], true
+	return kept, true
+}
+
+// isLiteralList reports whether the command has this list, or none for "", without a search of the project.
+func (s *Script) isLiteralList(file string) bool {
+	namesList := s.Packages != "" && s.Packages != NoPackages
+	if namesList && file == "" {
+		return false
+	}
+	return file == s.dependencies.fallback.File
 }
 
 // usesNewList reports whether only the search of the whole project has found the list of the latest definition.

@@ -15,7 +15,6 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filelist"
-	"consort/shared/script"
 )
 
 func (s *Script) checkOptions(context.Context) error {
@@ -152,13 +151,6 @@ func (s *Script) Trim(missing filelist.List, most selection.Amount) ([]string, e
 // LeaveOutExtras removes all extras, and returns their groups.
 func (s *Script) LeaveOutExtras() ([]string, error) {
 	return s.dropGroups(selection.Refused, s.files.Extras(func(string, selection.File) bool { return true }))
-}
-
-// FitOlderSite sets IsForOlderSite, and returns the groups of extras that an older agent cannot place.
-func (s *Script) FitOlderSite() ([]string, error) {
-	s.IsForOlderSite = true
-	isAbove := func(p string, _ selection.File) bool { return script.IsAbove(s.stored(p)) }
-	return s.dropGroups(selection.Refused, s.files.Extras(isAbove))
 }
 
 // LeaveOutChanged removes the extras that were written after they were read, and returns them.

@@ -14,7 +14,6 @@ import (
 	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/definition"
-	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 )
@@ -99,14 +98,10 @@ func (s *Script) translate() error {
 
 // onlyAtOwnSlurm says why an option that only sbatch can obey is refused.
 func (s *Script) onlyAtOwnSlurm() string {
-	switch {
-	case !s.Account.AsWritten:
+	if !s.Account.AsWritten {
 		return onlyAtOwnSite
-	case s.Earlier != nil:
-		return "the sweep was created by an older version of Consort; add --again or --only-failed"
 	}
-	return "the server or the site's agent is too old for this option; upgrade the agent with: consort site " +
-		"connect --upgrade " + ids.ShortSite(s.Account.Name)
+	return "the sweep was created by an older version of Consort; add --again or --only-failed"
 }
 
 const onlyAtOwnSite = "this option works only at your own site with Slurm; create one with: consort site connect " +

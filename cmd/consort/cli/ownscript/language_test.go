@@ -42,3 +42,29 @@ func TestStoredSweepKeepsNeedlessList(t *testing.T) {
 		t.Errorf("got the list %q, want that of the stored sweep, %q", kept.File, stored.Packages.From)
 	}
 }
+
+// A stored sweep must not depend on which plans a new command would try.
+func TestPlanOfStoredSweep(t *testing.T) {
+	for _, c := range []struct {
+		name, option, stored string
+		isKept               bool
+	}{
+		{"adjacent list", "", "requirements.txt", true},
+		{"named list", "requirements.txt", "requirements.txt", true},
+		{"a list that the command does not have", "", "other.txt", false},
+		{"a list that was added", "", "", false},
+		{"a list that was named later", "current", "", false},
+		{"a list that was turned off", NoPackages, "requirements.txt", false},
+	} {
+		s, _ := readWithLists(t, Command{Packages: c.option}, "scripts/requirements.txt")
+		s.dependencies.plans = nil
+		stored := &definition.Definition{Packages: &packages.Table{From: c.stored}}
+		stored.Run.Command = []definition.Element{{List: []string{"python3"}}}
+		s.Earlier = &definition.Bundle{Definition: stored}
+
+		got, isKept := s.earlierPlan()
+		if isKept != c.isKept || isKept && got.File != c.stored {
+			t.Errorf("%s: got the list %q, kept: %t; want %q, kept: %t", c.name, got.File, isKept, c.stored, c.isKept)
+		}
+	}
+}

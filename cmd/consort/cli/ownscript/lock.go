@@ -117,10 +117,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 		Installed:    lists.ActivePrefix(),
 		IsWithheld:   func(file string) bool { return s.files.IsWithheld(s.Origin.Shown(file)) },
 		IsEarlierOwn: s.IsEarlierOwn,
-		NoBuilds:     s.NoBuilds || s.IsForOlderSite,
-	}
-	if !s.IsForOlderSite { // its agent cannot add the sources to PYTHONPATH
-		own.IsEditable = s.hasSources
+		IsEditable:   s.hasSources,
 	}
 	if !p.isFallback {
 		own.Extra = slices.Clone(s.dependencies.project.Launcher.With)

@@ -31,7 +31,7 @@ func (s *Script) notebookRunner() string {
 			return earlier
 		}
 	}
-	if s.IsForOlderSite || !mayExit.MatchString(string(s.notebookCode)) {
+	if !mayExit.MatchString(string(s.notebookCode)) {
 		return escape(releasedRunner())
 	}
 	return escape(runner)

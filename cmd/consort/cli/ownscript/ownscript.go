@@ -104,10 +104,6 @@ type Script struct {
 	// IsEarlierOwn means that this machine is known to have signed Earlier. Otherwise no content may be taken from that
 	// definition, because it comes from the server, and the user would sign it.
 	IsEarlierOwn bool
-	// IsForOlderSite turns off the defaults that need definition.LevelFourthRelease.
-	IsForOlderSite bool
-	// NoBuilds takes only versions that have wheels, because source archives need definition.LevelFifthRelease.
-	NoBuilds bool
 
 	SecretValues map[string]string // by the names of their variables
 

@@ -15,12 +15,9 @@ func (a *Account) hasSlurm(site string) bool {
 	return cmp.Or(FindSite(a.Sites, site).Batch, "slurm") == "slurm"
 }
 
-// mustTranslate reports whether the definition needs the form that older agents and stored sweeps have.
+// mustTranslate reports whether the command continues a stored sweep that has its options as settings of Consort.
 func (s *Script) mustTranslate() bool {
-	if s.Earlier != nil {
-		return s.Earlier.Definition.OwnSite().Slurm == nil
-	}
-	return s.IsForOlderSite
+	return s.Earlier != nil && s.Earlier.Definition.OwnSite().Slurm == nil
 }
 
 // leaveToSlurm passes the options of a job script to its owner's sbatch, which judges them.

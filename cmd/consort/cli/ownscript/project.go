@@ -37,7 +37,7 @@ func (s *Script) checkProject(context.Context) error {
 func (s *Script) place() string {
 	levels := s.Origin.ProjectLevels - s.Origin.UploadedLevels()
 	isAbove := func(f script.File) bool { return script.IsAbove(f.Path) }
-	if levels <= 0 || s.IsForOlderSite {
+	if levels <= 0 {
 		return ""
 	}
 	if s.OnlyNamed && !slices.ContainsFunc(s.Folder, isAbove) {

@@ -66,13 +66,10 @@ func (s *Script) jobPythonPath() (entries []string) {
 	return entries
 }
 
-// usersPythonPath returns the user's entries, unless passing them unasked would stop a command that has worked.
+// usersPythonPath returns the user's entries, unless a stored sweep was created without them.
 func (s *Script) usersPythonPath() []string {
 	switch {
 	case s.namesPythonPath || len(s.wholePythonPath) == 0:
-	case s.IsForOlderSite:
-		s.Notef("Warning: the job does not get your PYTHONPATH, because the server or the sites need an upgrade for that.")
-		return nil
 	case s.Earlier != nil && len(s.Earlier.Definition.Script.PythonPath) == 0:
 		s.Notef("The sweep was created without your PYTHONPATH, and continues without it. To pass your PYTHONPATH " +
 			"to its jobs, add --env PYTHONPATH")

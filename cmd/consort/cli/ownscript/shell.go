@@ -66,8 +66,8 @@ func (s *Script) shellID(random string) string {
 	return random + "." + s.Shell.Seal(text)[:32]
 }
 
-// UseLogin gives the job the environment of a login after all. It does nothing if the job has that already.
-func (s *Script) UseLogin() {
+// useLogin gives the job the environment of a login after all. It does nothing if the job has that already.
+func (s *Script) useLogin() {
 	if !s.Account.HasShell() {
 		return
 	}
@@ -84,7 +84,7 @@ func (s *Script) UseLogin() {
 func (s *Script) keepShell() {
 	stored := s.Earlier.Definition.OwnSite()
 	if !stored.HasShell() {
-		s.UseLogin()
+		s.useLogin()
 		return
 	}
 

@@ -25,8 +25,8 @@ func (s *Script) Continue(earlier *definition.Bundle, folder script.Folder) (asi
 	return aside, s.use(list)
 }
 
-// HasExtraFiles reports whether any extra is a file that the job gets. After Continue, that is false for the sweeps of
-// older clients.
+// HasExtraFiles reports whether any extra is a file that the job gets. After Continue, that is false for a sweep that
+// was stored without extras.
 func (s *Script) HasExtraFiles() bool {
 	return s.files.Extras(func(_ string, f selection.File) bool { return !f.Info.IsDir() }) != nil
 }

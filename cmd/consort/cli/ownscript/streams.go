@@ -58,14 +58,6 @@ func (s *Script) IsStdinExcluded() bool {
 	return s.IsStdinInProject() && s.isExcluded(s.projectPath(s.StdinFile))
 }
 
-// LeaveOutStreams is for a server or a site that cannot connect them. It returns them as they are typed, or "".
-func (s *Script) LeaveOutStreams() string {
-	typed := s.redirections()
-	s.stdin = ""
-	s.Origin.Stdout = ""
-	return typed
-}
-
 func (s *Script) redirections() string {
 	return shellword.Redirections(s.Stdin(), s.Origin.Stdout, shellword.Quote)
 }

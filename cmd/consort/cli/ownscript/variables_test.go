@@ -70,8 +70,8 @@ func TestOptionOverridesListedVariable(t *testing.T) {
 	if want := map[string]string{"BAND": "g", "FORM": "{{x}"}; !maps.Equal(d.Run.Environment, want) {
 		t.Errorf("got %v, want %v", d.Run.Environment, want)
 	}
-	if d.Level() != definition.LevelThirdRelease || !strings.Contains(p.notes, `left out: "PATH"`) {
-		t.Errorf("got level %d and %q, want a level that released agents run, and a note about PATH", d.Level(), p.notes)
+	if !strings.Contains(p.notes, `left out: "PATH"`) {
+		t.Errorf("got %q, want a note about PATH", p.notes)
 	}
 }
 
@@ -88,7 +88,6 @@ func TestPythonPath(t *testing.T) {
 		"default":      {want: "lib:../src", note: "does not get them: /opt/lib, ../.."},
 		"explicit":     {env: []string{"PYTHONPATH=/opt/lib:lib"}, want: "/opt/lib:lib", note: "look for it at the site"},
 		"empty":        {env: []string{"PYTHONPATH="}},
-		"older site":   {change: func(s *Script) { s.IsForOlderSite = true }, note: "need an upgrade"},
 		"stored sweep": {change: func(s *Script) { s.Earlier = plain }, note: "add --env PYTHONPATH"},
 		"edited sweep": {env: []string{"PYTHONPATH"}, change: func(s *Script) { s.Earlier = plain }, want: "lib:../src"},
 	} {
@@ -105,8 +104,8 @@ func TestDigestIgnoresValueOfSecret(t *testing.T) {
 	c := Command{SecretNames: []string{"https_proxy", "HTTPS_PROXY"}}
 	a := p.bundleWith(c, map[string]string{"https_proxy": "a", "HTTPS_PROXY": "a"}, nil)
 	b := p.bundleWith(c, map[string]string{"https_proxy": "b", "HTTPS_PROXY": "c"}, nil)
-	if a.Digest != b.Digest || a.Definition.Level() != definition.LevelFourthRelease {
-		t.Errorf("got %s and %s at level %d, want one digest that no agent of the third release gets", a.Digest, b.Digest, a.Definition.Level())
+	if a.Digest != b.Digest {
+		t.Errorf("got %s and %s, want one digest", a.Digest, b.Digest)
 	}
 }
 

@@ -222,6 +222,5 @@ func (o *Origin) noteTasks(d *delivery.Delivery, tasks []Task, results []deliver
 				o.Tasks[task.Name].Files[filepath.Join(d.Dir, f.Path)] = f.SHA256
 			}
 		}
-		_ = os.RemoveAll(delivery.Staging(d.Dir, task.Job.ID)) // older clients have staged each task by itself
 	}
 }

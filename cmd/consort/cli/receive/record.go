@@ -108,7 +108,7 @@ func set[V any](m *map[string]V, key string, value V) {
 	(*m)[key] = value
 }
 
-// noteFetchedRow adds the files of a row that an older client, or an interrupted command, has delivered into dir.
+// noteFetchedRow adds the files of a row that are in dir without a record, as after an interrupted command.
 func (o *Origin) noteFetchedRow(ctx context.Context, dir, job string) {
 	row := delivery.ReadRowFolder(dir)
 	if row.Job != job {

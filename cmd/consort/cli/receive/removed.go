@@ -16,7 +16,7 @@ import (
 const stillReceived = "later jobs still receive these files until you delete them on this machine"
 
 // removedBy returns the paths that a single job has received and removed. It returns nil if the job's files go to
-// another directory, or if the job has no such report: it is reused, or its site or the server is older.
+// another directory, or if the job has no such report: it is reused, or was stored without one.
 func (o *Origin) removedBy(job *userapi.Job, dir string) (paths []string) {
 	isDeliveredHere := dir == o.Here && o.AtSite == ""
 	if !isDeliveredHere || len(job.Attempts) == 0 || !uws.Phase(job.Phase).Final() {

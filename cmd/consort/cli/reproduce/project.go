@@ -161,7 +161,7 @@ func (r *Run) checkReads(s *submission, j *row) error {
 		if whyNot != "" {
 			s.step.note("the step uses the author's copy, because "+whyNot, r.Crate.NameOf(j.Code, f.Path))
 		}
-		if f.Untraced && r.Crate.Gaps == nil { // an older client has written the crate
+		if f.Untraced && r.Crate.Gaps == nil { // not every stored crate lists its gaps
 			r.Crate.Gaps = []string{"the step that wrote " + r.Crate.NameOf(j.Code, f.Path)}
 		}
 		j.hasNewInputs = j.hasNewInputs || now.SHA256 != f.SHA256
@@ -235,12 +235,6 @@ func withDirectoriesOf(folder script.Folder, leftOut []string) script.Folder {
 func (r *Run) storeSources(ctx context.Context, s *submission) error {
 	sources := userapi.ScriptSources{Files: slices.Collect(maps.Values(s.produced)), Rows: s.rowFiles}
 	stored, err := r.Client.StoreSources(ctx, s.Definition, sources)
-	if userapi.IsNotFound(err) {
-		if len(s.produced) > 0 {
-			s.step.note("the server needs an upgrade to link the provenance of the new jobs to the earlier steps", "")
-		}
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -129,7 +129,7 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		case a.Path == "" && filelist.IsFolder(b.Path) && source.HasHidden(): // the original may have received it
 			continue
 		case filelist.IsFolder(a.Path) && slices.Contains(source.Folder, script.File{Entry: filelist.Entry{Path: a.Path}}):
-			continue // older agents took some of the received directories for results
+			continue // stored jobs can have received directories among their results
 		case a.Path == "" && wasUncollected(b):
 			f = f.with(NotCompared, "the crate has no record of this file, and the original job's site may not "+
 				"have collected it")

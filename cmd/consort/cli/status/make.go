@@ -56,7 +56,7 @@ func (p *Project) isKeptByMake(earlier *history.Step, path string) bool {
 	}
 
 	checked := p.record.LoadInputs(done).Checked
-	if checked == nil { // an older client has recorded the run
+	if checked == nil { // a stored record can lack this list
 		return true
 	}
 	out := earlier.Outputs[path]

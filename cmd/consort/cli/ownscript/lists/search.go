@@ -97,7 +97,7 @@ func (p *Project) isEmpty(file string) bool {
 }
 
 // Adjacent returns the PEP 723 script itself, or else the environment.yml or requirements.txt next to the script or in
-// the working directory. All releases find this list. It returns "" if there is none.
+// the working directory. It returns "" if there is none.
 func (p *Project) Adjacent(script string) string {
 	for _, dir := range []string{path.Dir(script), "."} {
 		name, list, err := wanted.OfScript(path.Base(script), func(name string) ([]byte, error) {
