@@ -418,7 +418,8 @@ func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64,
 		}
 		done, err := c.Upload(ctx, u, t)
 		if errors.Is(err, errNotResumable) {
-			t.noteOneRequest(u.FileName, err)
+			t.note("%s is uploaded in one request, which cannot be resumed: a resumable upload would count as a new "+
+				"file, and your storage quota has no space for that; the server may already have the file.", u.FileName)
 			continue
 		} else if err != nil {
 			return nil, err
@@ -426,15 +427,6 @@ func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64,
 		files[i].Content, files[i].Size = uploadID{strings.NewReader(done.ID)}, int64(len(done.ID))
 	}
 	return files, nil
-}
-
-func (t UploadOptions) noteOneRequest(name string, refusal error) {
-	why := "the server does not support resumable uploads"
-	if hasCode(refusal, "over-limit") {
-		why = "a resumable upload would count as a new file, and your storage quota has no space for that; the " +
-			"server may already have the file"
-	}
-	t.note("%s is uploaded in one request, which cannot be resumed: %s.", name, why)
 }
 
 // SendSweepFile is UploadSweepFile, but it sends a large file as a resumable upload. name is for messages.

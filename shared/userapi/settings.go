@@ -80,13 +80,6 @@ func unlessZero[T comparable](v T) *T {
 	return &v
 }
 
-func orZero[T any](p *T) (v T) {
-	if p != nil {
-		v = *p
-	}
-	return v
-}
-
 // AddFields adds fields of UWS to a submission. Those of settings go into Settings.
 func (s *Submission) AddFields(fields []Field) error {
 	texts := map[string][]string{}
