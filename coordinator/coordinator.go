@@ -125,7 +125,8 @@ type Server struct {
 	peers               net.Listener
 	http, sftp, metrics net.Listener // metrics: also for health checks; nil if not configured
 	background          background
-	started             chan struct{} // closed when the node answers requests
+	started             chan struct{}         // closed when the node answers requests
+	belowFloor          atomic.Pointer[error] // set while awaitFloor waits
 
 	stopOnce sync.Once
 	stopErr  error
@@ -306,7 +307,8 @@ func (s *Server) buildServices(context.Context) error {
 	}
 	s.api, err = api.New(api.Config{
 		Routes: routes, Guard: guard, Logger: s.cfg.Logger.With("part", "http"),
-		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
+		Ready: s.ready, AwaitStart: s.awaitStart, CatchUp: s.log.beginRequest,
+		Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly, Owner: s.cfg.Owner,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
 		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(), TempDir: s.files.TempDir,

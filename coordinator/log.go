@@ -91,10 +91,11 @@ func freesSpace(c *command.Command) bool {
 	return false
 }
 
-// changesNodes reports whether a command is needed to start a node, or to replace it by one with a larger disk.
+// changesNodes reports whether a command is needed to start a node, or to replace it by one with a larger disk. After an
+// upgrade, the start can need a higher feature level.
 func changesNodes(c *command.Command) bool {
 	return c.GetSaveNode() != nil || c.GetInviteNode() != nil || c.GetAdmitNode() != nil || c.GetRemoveNode() != nil ||
-		c.GetRecordBackup() != nil
+		c.GetRecordBackup() != nil || c.GetRaiseLevel() != nil
 }
 
 // WaitRead returns when this node has applied all changes that were acknowledged before the call.

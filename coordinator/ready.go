@@ -17,12 +17,14 @@ const (
 	readyTimeout = 2 * time.Second
 	// startWait is how long a request waits for a node that starts.
 	startWait = 5 * time.Second
+	// floorGap is the pause between two tries to raise the feature level to the floor.
+	floorGap = 500 * time.Millisecond
 )
 
 var errStarting = fmt.Errorf("this node is starting: %w", replica.ErrNotLeader)
 
-// enterCluster waits until this node has caught up and is a voter, however long the other nodes are off. Then it adds
-// the tokens and definitions of its configuration.
+// enterCluster waits until this node has caught up and is a voter, however long the other nodes are off, and until the
+// cluster has reached the floor of feature levels. Then it adds the tokens and definitions of its configuration.
 func (s *Server) enterCluster(ctx context.Context) error {
 	var watcher sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
@@ -66,6 +68,9 @@ func (s *Server) enterOnce(ctx context.Context) error {
 	if err := s.nodes.Announce(ctx); err != nil {
 		return err
 	}
+	if err := s.awaitFloor(ctx); err != nil {
+		return err
+	}
 	if err := s.allFiles.FetchDefinitions(ctx); err != nil {
 		s.cfg.Logger.Warn("cannot fetch the files of definitions; will try again", "error", err)
 	}
@@ -85,6 +90,26 @@ func (s *Server) enterOnce(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// awaitFloor waits until the cluster has command.LevelFloor. The node serves no request and does no work of a leader
+// before that, so no service needs to know the lower levels.
+func (s *Server) awaitFloor(ctx context.Context) error {
+	defer s.belowFloor.Store(nil)
+	for {
+		reason := s.nodes.ReachFloor(ctx)
+		if reason == nil {
+			return s.log.WaitRead(ctx) // the leader has raised the level
+		}
+
+		before := s.belowFloor.Swap(&reason)
+		if before == nil || (*before).Error() != reason.Error() {
+			s.cfg.Logger.Warn("this node is not ready", "reason", reason, "feature_level", s.state.Level())
+		}
+		if err := retry.Sleep(ctx, floorGap); err != nil {
+			return err
+		}
+	}
 }
 
 // isTransient reports whether the next try may succeed.
@@ -110,25 +135,37 @@ func (s *Server) hasStarted() bool {
 	}
 }
 
-// catchUp is called before each request. See replicatedLog.beginRequest.
-func (s *Server) catchUp(ctx context.Context) (context.Context, error) {
-	if !s.hasStarted() {
-		select {
-		case <-s.started:
-		case <-time.After(startWait):
-			return nil, errStarting
-		case <-ctx.Done():
-			return nil, errStarting
-		}
+// whyNotStarted is for a node that has not started.
+func (s *Server) whyNotStarted() error {
+	if reason := s.belowFloor.Load(); reason != nil {
+		return *reason
 	}
-	return s.log.beginRequest(ctx)
+	return errStarting
+}
+
+// awaitStart is called before each request that needs a node which has started.
+func (s *Server) awaitStart(ctx context.Context) error {
+	if s.hasStarted() {
+		return nil
+	}
+	if reason := s.belowFloor.Load(); reason != nil { // this wait is for an operator, so it is not short
+		return *reason
+	}
+
+	select {
+	case <-s.started:
+		return nil
+	case <-time.After(startWait):
+	case <-ctx.Done():
+	}
+	return s.whyNotStarted()
 }
 
 // ready returns why this node cannot answer requests, or nil if it can. It makes a linearizable read, which takes the
 // same way to the leader as changes.
 func (s *Server) ready() error {
 	if !s.hasStarted() {
-		return errStarting
+		return s.whyNotStarted()
 	}
 	if err := s.replica.Ready(); err != nil {
 		return err

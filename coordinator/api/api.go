@@ -48,6 +48,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Ready returns why the node cannot serve, or nil. /readyz shows it. Default: always nil.
 	Ready func() error
+	// AwaitStart returns an error if the node has not started in time. It is set together with CatchUp.
+	AwaitStart func(context.Context) error
 	// CatchUp waits until the node has all changes that were acknowledged, and returns the context for the request.
 	// Default: it does not wait.
 	CatchUp func(context.Context) (context.Context, error)

@@ -239,6 +239,9 @@ const sitesPrefix = "/sites/v1/"
 // statusPath is the status of the cluster. Operators need it most when there is no leader.
 const statusPath = userapi.APIPrefix + "/cluster"
 
+// nodesPrefix is where operators remove a node. A dead node can keep the others from starting after an upgrade.
+const nodesPrefix = statusPath + "/nodes/"
+
 // catchUp makes the whole request linearizable, with its tokens, rights and definitions.
 func (s *Server) catchUp(c *fiber.Ctx) error {
 	switch {
@@ -248,6 +251,11 @@ func (s *Server) catchUp(c *fiber.Ctx) error {
 		_, _ = s.cfg.CatchUp(ctx)
 		cancel()
 	default:
+		if !strings.HasPrefix(c.Path(), nodesPrefix) {
+			if err := s.cfg.AwaitStart(c.UserContext()); err != nil {
+				return err
+			}
+		}
 		ctx, err := s.cfg.CatchUp(c.UserContext())
 		if err != nil {
 			return err

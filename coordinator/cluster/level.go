@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"consort/coordinator/auth"
@@ -11,6 +13,20 @@ import (
 
 // upgradeAfter is how long all nodes must have run a new version before its feature level begins by itself.
 const upgradeAfter = 24 * time.Hour
+
+// ErrBelowFloor is returned while the feature level is below command.LevelFloor. The text names the node that is awaited.
+var ErrBelowFloor = errors.New("the upgrade of the cluster is not complete")
+
+// ReachFloor raises a feature level that is below command.LevelFloor, or returns why it cannot do that yet.
+func (s *Service) ReachFloor(ctx context.Context) error {
+	if s.cfg.State.Level() >= command.LevelFloor {
+		return nil
+	}
+	if _, err := s.upgrade(ctx, change{By: auth.Principal{Name: command.PrincipalLeader}}); err != nil {
+		return fmt.Errorf("%w: %v", ErrBelowFloor, err)
+	}
+	return nil
+}
 
 // Upgrade raises the feature level to that of the nodes' programs. Older programs cannot be used after that.
 func (s *Service) Upgrade(ctx context.Context, p auth.Principal) (userapi.Upgrade, error) {
@@ -40,18 +56,21 @@ func (s *Service) upgradeAsLeader(ctx context.Context, c change) (userapi.Upgrad
 func commonLevel(nodes []node) (level uint32, err error) {
 	for _, n := range nodes {
 		if !n.reachable {
-			return 0, refuse("node %s does not respond, so its version is unknown; start or remove it first", n.ID)
+			return 0, refuse("node %s does not respond, so its version is unknown; start or remove it first", n.name())
 		}
 		level = max(level, n.Level)
 	}
 	for _, n := range nodes {
 		if n.Level < level {
 			return 0, refuse("node %s runs version %s, which does not support feature level %d; upgrade it first",
-				n.ID, n.Version, level)
+				n.name(), n.Version, level)
 		}
 	}
 	return level, nil
 }
+
+// name returns the id of the node, with the address by which an operator finds its machine.
+func (n node) name() string { return n.ID + " (" + n.Address + ")" }
 
 func (s *Service) upgradeIfDue(ctx context.Context) {
 	for _, n := range s.Nodes() {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"consort/coordinator/command"
 	"consort/shared/userapi"
 )
 
@@ -52,7 +53,16 @@ func (s *Service) clusterProblems(nodes []node, leader string) (problems []usera
 			Action: "Stop the node, and replace it.",
 		})
 	}
-	if level, err := commonLevel(nodes); err == nil && level > s.cfg.State.Level() {
+	level, awaited := commonLevel(nodes)
+	if awaited != nil && s.cfg.State.Level() < command.LevelFloor {
+		problems = append(problems, userapi.Attention{
+			Kind: KindLevel, Urgency: userapi.Now, Link: "/help/operators/upgrade",
+			Title:  fmt.Sprintf("%v: %v", ErrBelowFloor, awaited),
+			Effect: "The upgraded nodes answer no users and no sites. Running jobs continue.",
+			Action: `Install the new version on all nodes, or run "consort cluster remove" for a node that is gone.`,
+		})
+	}
+	if awaited == nil && level > s.cfg.State.Level() {
 		problems = append(problems, userapi.Attention{
 			Kind: KindLevel, Urgency: userapi.Soon, Link: "/help/operators/upgrade",
 			Title: fmt.Sprintf(

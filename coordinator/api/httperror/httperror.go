@@ -147,6 +147,7 @@ var rules = []rule{
 	{provenance.ErrNotFound, http.StatusNotFound, "not-found"},
 	{sites.ErrNotFound, http.StatusNotFound, "not-found"},
 	{downloads.ErrNone, http.StatusNotFound, "not-found"},
+	{cluster.ErrBelowFloor, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{cluster.ErrRefused, http.StatusConflict, "conflict"},
 	{sites.ErrExists, http.StatusConflict, "conflict"},
 	{sites.ErrInvalid, http.StatusBadRequest, "invalid"},
