@@ -248,7 +248,7 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 		}
 	}
 	a.confirmLeases(ctx, leased)
-	a.noteOwnerWaits(answer.OwnerWaits == nil || *answer.OwnerWaits) // an older coordinator would not end a rest
+	a.noteOwnerWaits(answer.OwnerWaits != nil && *answer.OwnerWaits)
 	return news || len(leased) > 0
 }
 

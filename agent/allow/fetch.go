@@ -95,7 +95,7 @@ func fetchFiles(
 	if err != nil {
 		return nil, err
 	}
-	files, left := definition.NewFiles(answer.Files), int64(definition.MaxTotalSize+config.MaxFile)
+	files, left := map[string]definition.File{}, int64(definition.MaxTotalSize+config.MaxFile)
 	for _, f := range answer.List[:min(len(answer.List), definition.MaxFiles+1)] {
 		r, w := io.Pipe()
 		var fetching sync.WaitGroup

@@ -88,9 +88,6 @@ func (r *record) finalFiles(on *workspace.OnDisk, sent upload.Manifest) *siteapi
 	if isPersonal && !hasNothingToLose && on.Dir.HasStarted() {
 		files.KeptIn = on.Work()
 	}
-	if files.KeptIn != "" && !files.AllSent && !on.Lease.TakesFiles { // otherwise the coordinators say it, with a date
-		on.Notes.Add("files that were not delivered are kept at the site, in %s", files.KeptIn)
-	}
 	return files
 }
 

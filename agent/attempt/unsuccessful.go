@@ -67,7 +67,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	message := siteapi.FailRequest{
 		Class: failure.Class, Code: failure.Code, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
 		Parts: incomplete.Parts, Hash: incomplete.Hash, Facts: facts, Credential: failure.Credential,
-		PauseSeconds: failure.PauseSeconds, Message: siteapi.ReleasedMessage(failure.Code, failure.Message, a.rt.Site),
+		PauseSeconds: failure.PauseSeconds, Message: failure.Message,
 	}
 	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment
 		message.Fragment, err = a.rt.signFragment(a.onDisk(), outcome, incomplete.Hash, facts)

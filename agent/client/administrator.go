@@ -28,13 +28,11 @@ func (c *Client) Nodes() (current string, learned []string) {
 	return c.servers.Current(), c.servers.All()[len(c.cfg.Servers):]
 }
 
-// Definition returns a published definition with the list of its files; older coordinators send their content.
-// ref is a name or NAME@VERSION.
+// Definition returns a published definition with the list of its files. ref is a name or NAME@VERSION.
 func (c *Client) Definition(ctx context.Context, ref string) (siteapi.DefinitionFiles, error) {
 	c.servers.Check(ctx, c.servers.Current())
 	var answer siteapi.DefinitionFiles
 	r := &request{method: http.MethodGet, path: siteapi.DefinitionPath + "/" + url.PathEscape(ref), timeout: sealTimeout}
-	r.query = url.Values{siteapi.ListQuery: {"true"}}
 	err := c.call(ctx, r, &answer)
 	return answer, err
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -72,13 +71,7 @@ func (c *Client) Credential(ctx context.Context, ref Ref, name string) (*siteapi
 func (c *Client) CredentialOfLink(ctx context.Context, ref Ref, address string) (*siteapi.Credential, error) {
 	r := jsonRequest(path(ref, "credentials"), siteapi.LinkRequest{URL: address}, smallTimeout)
 	answer := new(siteapi.Credential)
-	return answer, c.repeat(ctx, r.path, func(ctx context.Context) error {
-		err := c.call(ctx, r, answer)
-		if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound {
-			return nil // an older coordinator names none
-		}
-		return err
-	})
+	return answer, c.repeatCall(ctx, r, answer)
 }
 
 // Report sends the progress of an attempt once. It is only for users who watch the job, so the caller may drop it.

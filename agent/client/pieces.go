@@ -19,7 +19,7 @@ const (
 )
 
 // deliver sends a request about an attempt until it is answered. If a proxy refuses the body as too large, it is sent
-// in pieces. If that is not possible either, the error is the proxy's.
+// in pieces. If it refuses the smallest pieces too, the error is the proxy's.
 func (c *Client) deliver(ctx context.Context, ref Ref, r *request, answer any) error {
 	refusal := c.repeatCall(ctx, r, answer)
 	for size := firstPiece; isTooLargeForProxy(refusal) && size >= smallestPiece; size /= 2 {
@@ -29,9 +29,6 @@ func (c *Client) deliver(ctx context.Context, ref Ref, r *request, answer any) e
 		}
 		if err == nil {
 			err = c.repeatCall(ctx, r.encoded(siteapi.EncodingPieces, pieces), answer)
-		}
-		if hasCode(err, "not-found") || hasCode(err, "unsupported-media-type") { // an older coordinator
-			break
 		}
 		return err
 	}
@@ -82,11 +79,7 @@ func (c *Client) callCompressed(ctx context.Context, r *request, answer any) err
 	if _, err := io.Copy(w, body); errors.Join(err, w.Close()) != nil {
 		return refusal
 	}
-	err = c.call(ctx, r.encoded("gzip", packed.Bytes()), answer)
-	if hasCode(err, "unsupported-media-type") { // an older coordinator
-		return refusal
-	}
-	return err
+	return c.call(ctx, r.encoded("gzip", packed.Bytes()), answer)
 }
 
 // encoded returns the request with another form of its body.

@@ -17,9 +17,9 @@ import (
 
 // coordinators is what the cluster says about its current nodes. It is empty if no coordinator has responded.
 type coordinators struct {
-	responding string         // the URL that has accepted the site's key
-	others     []string       // the URLs of nodes that agent.toml does not list
-	sftp       []siteapi.SFTP // an older coordinator sends none
+	responding string   // the URL that has accepted the site's key
+	others     []string // the URLs of nodes that agent.toml does not list
+	sftp       []siteapi.SFTP
 }
 
 // checkCluster checks that the site reaches the cluster's current nodes, and that they accept its key.

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -105,15 +104,13 @@ func (k *Folders) removeReleased(ctx context.Context, c *client.Client, dirs []s
 	k.mu.Unlock()
 
 	answer, err := c.Kept(ctx, request)
-	refusal, isRefused := errors.AsType[*client.Error](err)
-	isOldServer := isRefused && refusal.Status == http.StatusNotFound
-	if err != nil && !isOldServer {
+	if err != nil {
 		return err
 	}
 
 	var errs []error
 	for i, a := range request.Attempts {
-		if slices.Contains(answer.Remove, a.AttemptRef) || isOldServer && a.AllSent {
+		if slices.Contains(answer.Remove, a.AttemptRef) {
 			errs = append(errs, k.remove(dirs[i]))
 		}
 	}

@@ -21,12 +21,8 @@ const (
 	// extraPause is the time after which a refused extra connection is tried again.
 	extraPause = 30 * time.Second
 
-	// keepIdle is how long a link without pushes stays open. An older server cannot take connections back when other
-	// sites need them, so it gets fewer, and for a short time.
-	keepIdle    = 10 * time.Minute
-	oldKeepIdle = 5 * time.Second
-	oldExtras   = 3
-	oldHandles  = 256
+	// keepIdle is how long a link without pushes stays open.
+	keepIdle = 10 * time.Minute
 
 	maxHandles = 1280
 )
@@ -46,7 +42,6 @@ type link struct {
 
 	server        Server
 	node          string
-	isOld         bool
 	roundTrip     time.Duration
 	express, bulk *road
 
@@ -101,8 +96,6 @@ func (u *Uploader) leave(l *link, keep bool) {
 	case l.users > 0:
 	case !keep || u.link != l:
 		l.close()
-	case l.isOld:
-		l.idle = time.AfterFunc(oldKeepIdle, l.close)
 	default:
 		l.idle = time.AfterFunc(keepIdle, l.close)
 	}
@@ -138,15 +131,13 @@ func (l *link) awaitEnd(s *session) {
 
 func (l *link) start(s *session) error {
 	l.server, l.node = s.server, s.node
-	handles := oldHandles
+	var handles int
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		begun := time.Now()
-		known, answer, _ := s.conn.SendRequest(siteapi.SSHHandles, true, nil)
-		l.roundTrip, l.isOld = time.Since(begun), !known
-		if n, err := strconv.Atoi(string(answer)); err == nil {
-			handles = n
-		}
+		_, answer, _ := s.conn.SendRequest(siteapi.SSHHandles, true, nil)
+		l.roundTrip = time.Since(begun)
+		handles, _ = strconv.Atoi(string(answer)) // if the connection is broken, the lanes report that
 	})
 	lanes, err := s.openLanes()
 	asking.Wait()
@@ -160,9 +151,6 @@ func (l *link) start(s *session) error {
 // widen opens the extra connections that a link needs for the bytes that are left, in the background.
 func (u *Uploader) widen(l *link) {
 	wanted := min(maxExtras, 1+int(l.roundTrip/extraRoundTrip), int(l.bulk.wanted.Load()/extraBytes))
-	if l.isOld {
-		wanted = min(wanted, oldExtras)
-	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for ; l.extras < wanted && time.Since(l.refusedAt) > extraPause; l.extras++ {

@@ -40,10 +40,12 @@ func (n *Notes) All() []siteapi.Note {
 // Add adds a note. A step may be repeated, so an equal note is added only once.
 func (n *Notes) Add(format string, args ...any) { n.AddAs("", format, args...) }
 
-// AddAs is Add for a note with a code. If the text lacks the frozen start of such notes, AddAs adds it.
+// AddAs is Add for a note with a code. A doubt begins with the advice to check the results.
 func (n *Notes) AddAs(code, format string, args ...any) {
 	note := siteapi.Note{Code: code, Text: fmt.Sprintf(format, args...)}
-	note.Text = note.ReleasedText()
+	if code == siteapi.NoteDoubt {
+		note.Text = siteapi.DoubtNotePrefix + note.Text
+	}
 	isSame := func(other siteapi.Note) bool { return other.Text == note.Text }
 
 	n.mu.Lock()

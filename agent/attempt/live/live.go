@@ -157,7 +157,7 @@ func (v *View) SendProgress(ctx context.Context) {
 		}
 
 		err := v.Client.Progress(ctx, v.Ref(), siteapi.ProgressRequest(last))
-		if err != nil { // coordinators of an older version refuse each report
+		if err != nil {
 			v.Logger.Debug("cannot report the code's progress", "error", err)
 		}
 		sent, sentAt, failed = last, time.Now(), err != nil

@@ -42,7 +42,7 @@ func (s *Steps) checkCapabilities(d *definition.Definition, p *job.Permission) e
 		return nil
 	}
 
-	// Kinds change when a node is drained, and old coordinators ignore kinds and limits. Another site may take the job.
+	// Kinds change when a node is drained, and limits when the batch system is reconfigured. Another site may take the job.
 	has.Kinds, has.Limits = nil, siteapi.JobLimits{}
 	if cmp.Or(MissingCapability(d, &s.Lease, has), wrongVersion(d, p.Software)) == "" {
 		class = definition.ClassSiteTransient

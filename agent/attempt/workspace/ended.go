@@ -40,7 +40,7 @@ func (e *Ended) NoteChanges(ctx context.Context) error {
 	}
 
 	e.Notes.ListAs(siteapi.NoteDoubt,
-		siteapi.DoubtNotePrefix+"the site's copies of these inputs changed while the job waited or ran, so the "+
+		"the site's copies of these inputs changed while the job waited or ran, so the "+
 			"data that the code read may not match the recorded SHA-256", slices.Compact(changed), "")
 	if imageErr != nil {
 		e.Logger.Warn("a job's container image has changed", "image", e.Image.Path, "error", imageErr)

@@ -111,9 +111,6 @@ func isCache(home *os.Root, dir string) bool {
 
 // packHome writes the archive, and returns its size. expected are all outputs with an estimate for the archive.
 func packHome(ctx context.Context, e *workspace.Ended, home *os.Root, paths []string, expected []job.Output) (int64, error) {
-	if !e.Lease.TakesFiles {
-		return 0, errors.New("storing them needs coordinators with feature level 13")
-	}
 	if err := e.CheckOutputLimits(expected); err != nil {
 		return 0, err
 	}
