@@ -278,7 +278,7 @@ func (s *Server) buildServices(context.Context) error {
 	s.buildNodes(guard)
 	s.usage = &usage.Service{Log: s.log, State: s.state, Guard: guard, Now: s.log.now}
 	s.definitions = definitions.New(s.log, s.state, s.allFiles, guard)
-	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub)
+	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub, s.pagesURL)
 	s.questions = sites.NewQuestions(s.replica, s.hub)
 	s.sites = sites.New(sites.Config{
 		Questions: s.questions,
@@ -332,8 +332,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains, Addresses: s.nodeURLs,
 		FormerLinks: s.formerLinks(), Progress: s.progress,
-		SiteLevel: func(site string) int { return s.presence.Status(site).Level },
-		RowIndex:  func(sweep, name string) (uint32, error) { return s.sweeps.RowIndex(sweep, name) },
+		RowIndex: func(sweep, name string) (uint32, error) { return s.sweeps.RowIndex(sweep, name) },
 		WriteTable: func(ctx context.Context, p auth.Principal, sweep string, to io.Writer) error {
 			return export.WriteInput(ctx, s.sweeps, p, sweep, to) // the sweeps are built later
 		},

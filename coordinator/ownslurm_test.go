@@ -47,7 +47,7 @@ func (w *chainWorld) useOwnSlurm() {
 		r.Total.Cores = 16
 		r.Free.Cores = 16
 		r.Accepts = []siteapi.AcceptRule{{Definition: siteapi.Scripts}}
-		r.Capabilities.Features = append(siteapi.FeatureLevels(definition.LevelFourthRelease), siteapi.FeatureSite("den.alice"))
+		r.Capabilities.Features = append(r.Capabilities.Features, siteapi.FeatureSite("den.alice"))
 	}
 }
 

@@ -181,10 +181,7 @@ func TestSitesThatInstallNothing(t *testing.T) {
 		w.publish(w.ada, w.code("fit@1", "numpy=2"), false, 2)
 		job := w.Run("fit")
 		for reason, change := range map[string]func(*siteapi.PollRequest){
-			"add [packages]": func(r *siteapi.PollRequest) { r.Packages = nil },
-			"newer consort-agent": func(r *siteapi.PollRequest) {
-				r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelSecondRelease)
-			},
+			"add [packages]":    func(r *siteapi.PollRequest) { r.Packages = nil },
 			"only for linux-64": func(r *siteapi.PollRequest) { r.Packages.Platform = packages.ARM },
 			"need glibc 2.28":   func(r *siteapi.PollRequest) { r.Packages.Glibc = "2.17" },
 			"have 100 files":    func(r *siteapi.PollRequest) { r.Packages.MaxFiles = 99 },

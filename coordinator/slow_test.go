@@ -67,7 +67,7 @@ func TestSealedThenSilent(t *testing.T) {
 			t.Fatalf("%+v %+v", there, e)
 		}
 		part := siteapi.ManifestPart{Files: []siteapi.ManifestFile{
-			{Output: out.Output, Path: out.Path, SHA256: out.SHA256(), Size: files[0].Size},
+			{Output: out.Output, Path: out.Path, SHA256: out.SHA256(), Size: files[0].Size, Proof: there.Proofs[out.Path]},
 		}}
 		if _, e := paris.Call(a.Path()+"/manifest", part, nil); e != nil {
 			t.Errorf("sealed, and the file is gone: %+v", e)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"consort/shared/definition"
 	"consort/shared/setting"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
@@ -18,7 +17,7 @@ func (w *chainWorld) useSlurmQueue() {
 	change := w.Site.ChangePoll
 	w.Site.ChangePoll = func(r *siteapi.PollRequest) {
 		change(r)
-		r.Capabilities.Features = append(siteapi.FeatureLevels(definition.LevelFifthRelease), siteapi.FeatureSite("den.alice"))
+		r.Capabilities.Features = append(r.Capabilities.Features, siteapi.FeatureSite("den.alice"))
 	}
 	w.Site.Poll(0, 0)
 }

@@ -22,7 +22,7 @@ func reportQueue(site *coordtest.Site, q siteapi.BatchQueue) {
 	site.Poll(4, 0)
 }
 
-// TestFullSiteIsNotCalledFree has a job that is pinned to a full cluster, a free cluster, and an older agent.
+// TestFullSiteIsNotCalledFree has a job that is pinned to a full cluster, a free cluster, and a site without a report.
 func TestFullSiteIsNotCalledFree(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		w := coordtest.NewWorld(t, coordtest.InMemory)

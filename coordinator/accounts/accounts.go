@@ -28,7 +28,6 @@ var ErrExists = errors.New("the name is in use")
 // State is the replicated state.
 type State interface {
 	View(func(*state.View) error) error
-	Level() uint32 // the feature level of the cluster
 	Queued(afterUs int64, limit int) []*state.ActiveJob
 	OpenAttempts(site string) []state.OpenAttempt
 }
@@ -223,7 +222,7 @@ func (s *Service) SetAccess(ctx context.Context, p auth.Principal, rule *command
 	if err := s.mayManage(p, rule.Kind, rule.Name); err != nil {
 		return err
 	}
-	rule.ByOperator = rule.Kind == command.SetAccess_DEFINITION && s.cfg.Guard.SetsLastingRules(p, s.cfg.State.Level())
+	rule.ByOperator = rule.Kind == command.SetAccess_DEFINITION && s.cfg.Guard.Stops(p)
 	return s.propose(ctx, p, rule)
 }
 
@@ -232,7 +231,7 @@ func (s *Service) SetClosed(ctx context.Context, p auth.Principal, change *comma
 	if err := s.mayManage(p, change.Kind, change.Name); err != nil {
 		return err
 	}
-	change.ByOperator = change.Kind == command.SetAccess_DEFINITION && s.cfg.Guard.Stops(p, s.cfg.State.Level())
+	change.ByOperator = change.Kind == command.SetAccess_DEFINITION && s.cfg.Guard.Stops(p)
 	return s.propose(ctx, p, change)
 }
 

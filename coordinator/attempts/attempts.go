@@ -36,7 +36,6 @@ import (
 
 // State reads the replicated state.
 type State interface {
-	Level() uint32
 	Nodes() (*state.Nodes, error)
 	Accounts() *state.Accounts
 	View(func(*state.View) error) error
@@ -220,9 +219,6 @@ func (s *Service) viewLocal(fn func(*state.View) error) error {
 func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (siteapi.Answer, error) {
 	if err := s.removeKeys(ctx, a.Job, body); err != nil {
 		return siteapi.Answer{}, err
-	}
-	if report, ok := body.(interface{ GetFacts() *command.Facts }); ok {
-		fitToLevel(report.GetFacts(), s.cfg.State.Level())
 	}
 	result, err := command.Do(ctx, s.cfg.Log, command.New(command.PrincipalSite+a.Site, body))
 	if errors.Is(err, command.ErrNotFound) || ids.IsPersonal(a.Site) && errors.Is(err, command.ErrStale) {

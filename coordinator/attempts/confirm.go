@@ -67,10 +67,10 @@ func (s *Service) grantPart(
 	return refused, nil
 }
 
-// energyOf returns the factors of a site's policy, if it has valid ones and the feature level has a place for them.
+// energyOf returns the factors of a site's policy, if it has valid ones.
 func (s *Service) energyOf(site string) *command.Energy {
 	e := s.cfg.Presence.Poll(site).Energy
-	if e == nil || s.cfg.State.Level() < command.LevelSecondRelease {
+	if e == nil {
 		return nil
 	}
 	if key, _ := e.Problem(); key != "" {

@@ -38,9 +38,9 @@ func (s *Service) mayHaveCredentials(site string, l *siteapi.Lease) bool {
 	})
 }
 
-// isKeyExposed reports whether a site says that its jobs can get its key, and the feature level has a place for that.
+// isKeyExposed reports whether a site says that its jobs can get its key.
 func (s *Service) isKeyExposed(site string) bool {
-	return s.cfg.Presence.Poll(site).Unprotected != "" && s.cfg.State.Level() >= command.LevelSecondRelease
+	return s.cfg.Presence.Poll(site).Unprotected != ""
 }
 
 // Credential returns a credential of the job's owner to the site that prepares the attempt, if an input needs it and the
@@ -155,7 +155,7 @@ func (s *Service) isTrustedWith(site *state.Site, c *command.Credential) bool {
 func (s *Service) linkedCredential(
 	ctx context.Context, a Attempt, r *siteapi.FailRequest,
 ) (name string, isWrongSite bool, err error) {
-	if r.Class != definition.ClassCredential || r.Credential == "" || s.cfg.State.Level() < command.LevelThirdRelease {
+	if r.Class != definition.ClassCredential || r.Credential == "" {
 		return "", false, nil
 	}
 	j, _, err := s.openAttempt(ctx, a)

@@ -14,7 +14,7 @@ import (
 )
 
 // couldNotTake reports whether a site has failed a job before its code could start: in its preparation, or because the
-// batch system refused it. Older agents report only the first.
+// batch system refused it.
 func couldNotTake(r *siteapi.FailRequest) bool {
 	isOfSite := r.Class == definition.ClassSiteConfig || r.Class == definition.ClassSiteTransient
 	return isOfSite && (r.Refused || !r.Facts.Accepted.IsZero() && r.Facts.Staged.IsZero())
@@ -23,7 +23,7 @@ func couldNotTake(r *siteapi.FailRequest) bool {
 // triesElsewhere reports whether a failed job goes to another site, whatever its policy for retries is. That needs a
 // site which accepts the job and has not failed it, so the job does not go round.
 func (s *Service) triesElsewhere(ctx context.Context, a Attempt, r *siteapi.FailRequest) (bool, error) {
-	if !couldNotTake(r) || s.cfg.State.Level() < command.LevelThirdRelease {
+	if !couldNotTake(r) {
 		return false, nil
 	}
 	j, _, err := s.openAttempt(ctx, a)

@@ -1,8 +1,6 @@
 package attempts
 
 import (
-	"cmp"
-	"strings"
 	"time"
 
 	"consort/coordinator/command"
@@ -129,32 +127,6 @@ func secretSearch(s *siteapi.SecretSearch, logs []siteapi.Log) *command.SecretSe
 		}
 	}
 	return c
-}
-
-// fitToLevel removes the facts for which a feature level has no place. It keeps the beginning of the notes.
-func fitToLevel(f *command.Facts, level uint32) {
-	if level < command.LevelFifthRelease && f != nil {
-		f.Secrets = nil
-	}
-	if files := f.GetFiles(); level < command.LevelFifthRelease && files.GetOnlyNode() {
-		// Without the mark, the reads would clear files for all nodes. Other reads would differ from the signed ones.
-		files.OnlyNode = false
-		files.Reads = nil
-		files.Unobserved = "the site sees only the reads of the job's node, which the server records from feature level 14"
-	}
-	if level < command.LevelFourthRelease && f != nil {
-		for i, note := range f.CodedNotes() {
-			f.Notes[i] = note.ReleasedText()
-		}
-		f.NoteCodes = nil
-		f.Files = nil
-	}
-	if level < command.LevelSecondRelease && len(f.GetNotes()) > 0 {
-		f.Reason, f.Notes = usertext.Clip(cmp.Or(f.Reason, strings.Join(f.Notes, "; ")), maxReason), nil
-	}
-	if level < command.LevelThirdRelease && f.GetUsage() != nil {
-		f.Usage.NodeMemoryBytes = 0
-	}
 }
 
 // first returns the first n elements of a list, or all if there are fewer.

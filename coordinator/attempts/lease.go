@@ -121,9 +121,7 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 		l.Deferred = len(spec.After.GetAll()) > 0
 		l.WasHeld = j.HeldInSlurm
 	}
-	if ids.IsPersonal(a.Site) || ids.IsScript(d.Name) {
-		l.TakesFiles = s.cfg.State.Level() >= command.LevelFourthRelease
-	}
+	l.TakesFiles = ids.IsPersonal(a.Site) || ids.IsScript(d.Name)
 	if lost := spec.Retry.GetLost(); lost == "stop" {
 		l.SilenceSeconds = int64(s.cfg.SilenceLimits.For(lost, j.RunLimitSeconds).Seconds())
 	}

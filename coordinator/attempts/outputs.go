@@ -164,19 +164,13 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 		checks.Go(func() error { return s.checkSealed(a, f) })
 		file := &command.File{
 			Output: f.Output, Path: f.Path, Sha256: f.SHA256, Size: f.Size, ContentType: f.ContentType, Stayed: f.Stays,
+			Secret: usertext.Clip(f.Secret, maxName),
 		}
-		// Below the level, the next part has a note about the lost times.
-		if f.Output == definition.CheckpointOutput && s.cfg.State.Level() >= command.LevelThirdRelease {
+		if f.Output == definition.CheckpointOutput {
 			file.Mode, file.ModifiedNs = f.Mode&uint32(fs.ModePerm), f.ModifiedNs
 		}
-		if ids.IsScript(j.Definition) && s.cfg.State.Level() >= command.LevelFourthRelease {
-			file.ModifiedNs = f.ModifiedNs
-		}
-		if ids.IsScript(j.Definition) && s.cfg.State.Level() >= command.LevelFifthRelease {
-			file.Change = changes[f.Change]
-		}
-		if s.cfg.State.Level() >= command.LevelFifthRelease {
-			file.Secret = usertext.Clip(f.Secret, maxName)
+		if ids.IsScript(j.Definition) {
+			file.ModifiedNs, file.Change = f.ModifiedNs, changes[f.Change]
 		}
 		body.Files = append(body.Files, file)
 	}
@@ -211,15 +205,6 @@ func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 		return fmt.Errorf("%w: results cannot be kept at a personal site", command.ErrInvalid)
 	} else if f.Stays { // it is not read before the site has sent it
 		return nil
-	}
-	if f.Proof == "" { // an older agent
-		sealed, isSealed, err := s.cfg.Uploads.SealedFile(a.Job, a.Epoch, f.Path)
-		if err != nil {
-			return fmt.Errorf("look for the verified upload of the file %.256q: %w", f.Path, err)
-		}
-		if isSealed {
-			f.Proof = s.outputProof(a, f.Path, sealed.SHA256, sealed.Size)
-		}
 	}
 
 	isProven := hmac.Equal([]byte(f.Proof), []byte(s.outputProof(a, f.Path, f.SHA256, f.Size)))

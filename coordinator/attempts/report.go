@@ -47,11 +47,9 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 // Return gives back a lease under which the code never started. The job keeps its place in the queue.
 func (s *Service) Return(ctx context.Context, a Attempt, r siteapi.ReturnRequest) (siteapi.Answer, error) {
 	c := returnLease(a, r.Reason, false)
-	c.Moved = r.Moved && s.cfg.State.Level() >= command.LevelFourthRelease
-	if s.cfg.State.Level() >= command.LevelFifthRelease {
-		c.ArrayRefused = r.ArrayRefused
-		c.WasHeld = r.WasHeld
-	}
+	c.Moved = r.Moved
+	c.ArrayRefused = r.ArrayRefused
+	c.WasHeld = r.WasHeld
 
 	failpoint.Here("coordinator-before-return-commit")
 	answer, err := s.propose(ctx, a, c)
@@ -73,10 +71,6 @@ func returnLease(a Attempt, reason string, hold bool) *command.ReturnLease {
 // Fail ends an attempt that did not complete.
 func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (siteapi.Answer, error) {
 	r.Code = siteapi.KnownFailureCode(r.Code)
-	if s.cfg.State.Level() < command.LevelFourthRelease { // the log has no place for the code
-		r.Message = siteapi.ReleasedMessage(r.Code, r.Message, a.Site)
-		r.Code = ""
-	}
 
 	if r.Class == definition.ClassStopped {
 		return s.stop(ctx, a, r)

@@ -129,9 +129,7 @@ func (s *Service) find(ctx context.Context) *findings {
 	}
 	if i := slices.Index(f.checked, backupCheck); i >= 0 && !s.hasBackup() {
 		f.checked = slices.Delete(f.checked, i, i+1)
-		if s.recordsBackups() {
-			f.notes = []string{noBackupYet}
-		}
+		f.notes = []string{noBackupYet}
 	}
 	f.lines = sorted(f.lines)
 	s.last.Store(f)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
@@ -21,14 +20,9 @@ const (
 
 const backupCheck = "backups"
 
-func (s *Service) recordsBackups() bool { return s.cfg.State.Level() >= command.LevelSecondRelease }
-
 // checkBackup returns a line if the last backup is old or incomplete. A federation without any backup has as much time
 // from its first site.
 func (s *Service) checkBackup(context.Context) ([]userapi.Attention, error) {
-	if !s.recordsBackups() {
-		return nil, nil
-	}
 	var last *state.LastBackup
 	var sites []*state.Site
 	err := s.cfg.State.View(func(v *state.View) (err error) {

@@ -180,15 +180,8 @@ func (g *Guard) MayTestAt(publisher, site string) bool {
 		g.isListed(OwnerOf(publisher), &account{user}, Site(site))
 }
 
-// Stops reports whether the changes of p are those of an operator, which authors cannot undo, at a feature level.
-func (g *Guard) Stops(p Principal, level uint32) bool {
-	return level >= command.LevelSecondRelease && g.Allow(p, StopDefinition, Cluster) == nil
-}
-
-// SetsLastingRules is Stops for the access rules and grants of definitions.
-func (g *Guard) SetsLastingRules(p Principal, level uint32) bool {
-	return level >= command.LevelThirdRelease && g.Stops(p, level)
-}
+// Stops reports whether the changes of p are those of an operator, which authors cannot undo.
+func (g *Guard) Stops(p Principal) bool { return g.Allow(p, StopDefinition, Cluster) == nil }
 
 // isInScope reports whether the token of the request can be used for an action. It cannot after it was revoked, also in
 // requests that began before.

@@ -99,11 +99,8 @@ func (s *Service) writer(write func(context.Context, io.Writer) error) func(io.W
 	}
 }
 
-// record stores that a backup is complete, if the cluster can.
+// record stores that a backup is complete.
 func (s *Service) record(ctx context.Context, p auth.Principal, of time.Time, missing int) error {
-	if s.cfg.State.Level() < command.LevelSecondRelease {
-		return nil
-	}
 	_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.RecordBackup{CompletedUs: of.UnixMicro(), MissingFiles: int64(missing)}))
 	return err
 }

@@ -97,9 +97,6 @@ func (s *Service) recordComparison(ctx context.Context, c userapi.Comparison) er
 			body.Differing = append(body.Differing, n.ID)
 		}
 	}
-	if s.cfg.State.Level() < command.LevelFirstRelease {
-		return ctx.Err()
-	}
 	_, err := command.Do(ctx, s.cfg.Log, command.New(command.PrincipalLeader, body))
 	return err
 }
@@ -114,8 +111,7 @@ func (s *Service) differing() []string {
 
 func (s *Service) compareIfDue(ctx context.Context) {
 	last := time.UnixMicro(s.records().Comparison.GetTimeUs())
-	if len(s.cfg.Replica.Others()) == 0 || s.cfg.State.Level() < command.LevelFirstRelease ||
-		s.cfg.Now().Sub(last) < compareEvery {
+	if len(s.cfg.Replica.Others()) == 0 || s.cfg.Now().Sub(last) < compareEvery {
 		return
 	}
 	if _, err := s.compareAsLeader(ctx, none{}); err != nil {

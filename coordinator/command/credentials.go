@@ -38,6 +38,3 @@ func (c *Credential) RefusedPortal(portals []string) string {
 	}
 	return ""
 }
-
-// NeedsNewAgent reports whether agents of the second release would send the credential wrongly.
-func (c *Credential) NeedsNewAgent() bool { return c.GetHeader() != "" || c.GetRequesterPays() }

@@ -17,7 +17,7 @@ var (
 		`(accept|content|if|proxy|metadata|x-forwarded|x-http-method|x-original|x-rewrite)-.*)$`)
 )
 
-// setHeader checks and sets the header in which a token is sent. The default stays empty, so that older agents get it.
+// setHeader checks and sets the header in which a token is sent. The default stays empty.
 func setHeader(c *command.Credential, header string) error {
 	switch name, scheme := siteapi.TokenHeader(header); {
 	case header == "":

@@ -39,16 +39,12 @@ func (s *Service) AllowChange(p auth.Principal, name string) error {
 func (s *Service) Upload(
 	ctx context.Context, p auth.Principal, b *definition.Bundle, draft bool, waitsFor ...string,
 ) (*Published, error) {
-	if len(waitsFor) > 0 && s.state.Level() < command.LevelThirdRelease {
-		return nil, fmt.Errorf("%w: waiting for sites to allow a version needs feature level %d; %w",
-			command.ErrInvalid, command.LevelThirdRelease, errLevel)
-	}
 	if err := s.CheckUpload(p, b, draft); err != nil {
 		return nil, err
 	}
 	name := b.Definition.Name
 	body := &command.PublishDefinition{
-		Draft: draft, Claim: s.AllowChange(p, name) != nil, ByOperator: s.stops(p), WaitsFor: waitsFor,
+		Draft: draft, Claim: s.AllowChange(p, name) != nil, ByOperator: s.guard.Stops(p), WaitsFor: waitsFor,
 	}
 	if err := s.publish(ctx, p.Command(body), b, nil); err != nil {
 		return nil, err
@@ -116,14 +112,11 @@ func (s *Service) CheckUpload(p auth.Principal, b *definition.Bundle, draft bool
 	if err != nil {
 		return err
 	}
-	if problem := state.StopProblem(b.Digest, versions); problem != "" && !s.stops(p) {
+	if problem := state.StopProblem(b.Digest, versions); problem != "" && !s.guard.Stops(p) {
 		return fmt.Errorf("%w: %s", command.ErrStopped, problem)
 	}
 	return s.CheckFiles(p, d.Name, b.Files)
 }
-
-// stops reports whether the changes of p are those of an operator.
-func (s *Service) stops(p auth.Principal) bool { return s.guard.Stops(p, s.state.Level()) }
 
 // changedFiles returns the paths of the files of b that old does not have with the same content.
 func changedFiles(old *state.Definition, b *definition.Bundle) []string {
@@ -187,7 +180,7 @@ func (s *Service) SetStatus(ctx context.Context, p auth.Principal, ref, word, re
 		return fmt.Errorf("%w: give a reason, which the users of the code will read", command.ErrInvalid)
 	}
 
-	versions, byOperator := []*state.Definition{found.Record}, s.stops(p)
+	versions, byOperator := []*state.Definition{found.Record}, s.guard.Stops(p)
 	if isAll {
 		if versions, err = s.Versions(p, found.Record.Name); err != nil {
 			return err

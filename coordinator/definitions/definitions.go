@@ -92,11 +92,7 @@ func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle, from P
 // publish stores the files of a bundle, describes it in the PublishDefinition of c, and proposes c.
 func (s *Service) publish(ctx context.Context, c *command.Command, bundle *definition.Bundle, from PackageFiles) error {
 	d, body := bundle.Definition, c.GetPublishDefinition()
-	body.NeedsFolders = d.Level() > definition.LevelFirstRelease // the field means: newer than the first release
-	body.ExactNumbers = body.NeedsFolders || s.state.Level() >= command.LevelSecondRelease
-	if !body.ExactNumbers {
-		d = d.WithFirstSpelling()
-	}
+	body.ExactNumbers = true
 	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
 	if err := s.checkLevel(ctx, d); err != nil {
@@ -133,11 +129,8 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 
 // clusterLevels has the feature level of the release that has brought each level of definitions.
 var clusterLevels = map[int]uint32{
-	definition.LevelFirstRelease:  command.LevelFirst,
-	definition.LevelSecondRelease: command.LevelSecondRelease,
-	definition.LevelThirdRelease:  command.LevelThirdRelease,
-	definition.LevelFourthRelease: command.LevelFourthRelease,
-	definition.LevelFifthRelease:  command.LevelFifthRelease,
+	definition.LevelFloor:       command.LevelFloor,
+	definition.LevelNextRelease: command.LevelNextRelease,
 }
 
 // checkLevel refuses a definition before it is proposed: a leader with an older program would not know to refuse it.

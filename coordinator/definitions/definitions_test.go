@@ -48,31 +48,11 @@ func newService(t *testing.T) (*definitions.Service, *log) {
 		t.Fatal(err)
 	}
 	l := &log{Store: store}
-	return definitions.New(l, store, contents, auth.New(auth.Config{}, store.Accounts())), l
-}
-
-func TestKeysNeedTheirLevels(t *testing.T) {
-	for key, needed := range map[string]uint32{
-		"resources.network = false": command.LevelSecondRelease, "opus.name = 'A'": command.LevelSecondRelease,
-		"run.pack = false": command.LevelThirdRelease,
-	} {
-		s, l := newService(t)
-		bundle, err := definition.FromFiles(map[string][]byte{"definition.toml": []byte("format = 2\nname = 'a'\n" +
-			"version = '1'\ntitle = 'A'\n" + key + "\nrun.command = ['true']\n" +
-			"output = [{ name = 'o', main = true, file = 'o' }]")})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, level := range []uint32{needed - 1, needed} {
-			raise := command.New(command.PrincipalLeader, &command.FeatureLevel{Level: level})
-			if _, err := command.Do(t.Context(), l, raise); err != nil {
-				t.Fatal(err)
-			}
-			if err := s.Publish(t.Context(), bundle, nil); (err == nil) != (level == needed) {
-				t.Errorf("publish %s at level %d: %v; want success only from level %d", key, level, err, needed)
-			}
-		}
+	raise := command.New(command.PrincipalLeader, &command.FeatureLevel{Level: command.KnownLevel})
+	if _, err := command.Do(t.Context(), l, raise); err != nil {
+		t.Fatal(err)
 	}
+	return definitions.New(l, store, contents, auth.New(auth.Config{}, store.Accounts())), l
 }
 
 // TestGetAfterPublish checks that Get returns new versions, although it has a cache.

@@ -43,7 +43,7 @@ func (s *Service) CheckSize(p auth.Principal, bytes int64) error {
 
 func (s *Service) checkLimit(p auth.Principal, newBytes func(*state.View, *state.Usage) (int64, error)) error {
 	_, limit := s.state.Accounts().Limits(p.Owner())
-	if limit == 0 || s.state.Level() < command.LevelSecondRelease {
+	if limit == 0 {
 		return nil
 	}
 	return s.state.View(func(v *state.View) error {

@@ -19,12 +19,7 @@ import (
 	"consort/shared/study"
 )
 
-// change proposes a command of command.LevelSecondRelease. A leader with an older program could not refuse it.
 func (s *Service) change(ctx context.Context, p auth.Principal, body proto.Message) error {
-	if s.state.Level() < command.LevelSecondRelease {
-		return fmt.Errorf("%w: this needs feature level %d; %w",
-			command.ErrInvalid, command.LevelSecondRelease, errLevel)
-	}
 	_, err := command.Do(ctx, s.log, p.Command(body))
 	return err
 }
@@ -67,7 +62,7 @@ func (s *Service) DeleteDraft(ctx context.Context, p auth.Principal, ref string)
 	if !strings.Contains(ref, "@") {
 		return fmt.Errorf("%w: name the draft to delete, as in %s@draft", command.ErrInvalid, d.Name)
 	}
-	body := &command.DeleteDraft{Name: d.Name, Version: d.Version, ByOperator: s.stops(p)}
+	body := &command.DeleteDraft{Name: d.Name, Version: d.Version, ByOperator: s.guard.Stops(p)}
 	for wait := 50 * time.Millisecond; ; wait *= 2 { // jobs that were just deleted are purged in the background
 		err := s.change(ctx, p, body)
 		switch {
@@ -115,7 +110,7 @@ func (s *Service) Grant(ctx context.Context, p auth.Principal, name, site string
 	if strings.Contains(name, "@") {
 		return fmt.Errorf("%w: access applies to all versions of a code; write only %s", command.ErrInvalid, d.Name)
 	}
-	body := &command.GrantSites{Name: d.Name, ByOperator: s.guard.SetsLastingRules(p, s.state.Level())}
+	body := &command.GrantSites{Name: d.Name, ByOperator: s.guard.Stops(p)}
 	if granted {
 		body.Add = []string{site}
 	} else {

@@ -22,12 +22,7 @@ import (
 )
 
 // AllowScripts returns an error unless p may upload scripts. Call it before the files are read.
-func (s *Service) AllowScripts(p auth.Principal) error {
-	if err := s.guard.AllowScripts(p); err != nil || s.state.Level() >= command.LevelThirdRelease {
-		return err
-	}
-	return fmt.Errorf("%w: scripts need feature level %d; %w", command.ErrInvalid, command.LevelThirdRelease, errLevel)
-}
+func (s *Service) AllowScripts(p auth.Principal) error { return s.guard.AllowScripts(p) }
 
 // Unsaved returns the version that a script of p would be, for a check before its upload.
 func (s *Service) Unsaved(ctx context.Context, p auth.Principal, d *definition.Definition) (*Published, error) {
@@ -182,7 +177,7 @@ func (s *Service) federation() (id string) {
 	return id
 }
 
-// addSignature gives a command the key of a script, or the signature of an author if the cluster can store it.
+// addSignature gives a command the key of a script, or the signature of an author.
 func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bundle) error {
 	switch d := b.Definition; {
 	case d.IsPrivate() && len(body.Folder) == 0:
@@ -190,7 +185,7 @@ func (s *Service) addSignature(body *command.PublishDefinition, b *definition.Bu
 			"script, use: consort definition init NAME --from SCRIPT", ErrRefused)
 	case d.IsPrivate():
 		body.Key = d.Key
-	case d.Key == "" || s.state.Level() < command.LevelThirdRelease:
+	case d.Key == "":
 	case !userkey.OfCode(s.federation(), b.Digest, body.Draft).IsSigned(d.Key, b.Signature):
 		return fmt.Errorf("%w: the signature does not match the author's key and the definition's files", ErrRefused)
 	default:

@@ -32,7 +32,6 @@ type State interface {
 	LastTime() time.Time
 	LastClockJump() time.Time
 	Accounts() *state.Accounts
-	Level() uint32
 }
 
 // Leases are those that were granted to sites.

@@ -20,9 +20,6 @@ const (
 // migrate converts the records after the rise to command.LevelSecondRelease. Sites keep the drafts and restricted
 // codes that their policies allow, so the end waits until all sites have reported, or had the time to.
 func (h *Housekeeper) migrate(ctx context.Context, now time.Time, next *earliest) error {
-	if h.cfg.State.Level() < command.LevelSecondRelease {
-		return nil
-	}
 	step, awaited, beganUs, err := h.readMigration()
 	isFinished := step == state.Migration_FINISHED
 	if err != nil || isFinished && (len(awaited) == 0 || now.Sub(time.UnixMicro(beganUs)) > lateTime) {

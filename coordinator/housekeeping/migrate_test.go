@@ -14,8 +14,11 @@ import (
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
+
+var currentAgent = siteapi.Capabilities{Features: siteapi.FeatureLevels(definition.KnownLevel)}
 
 // oldCluster is a state of the first level with a draft and two sites. It applies commands at once.
 type oldCluster struct {
@@ -35,7 +38,7 @@ func newOldCluster(t *testing.T) *oldCluster {
 	t.Cleanup(func() { store.Close() })
 	c := &oldCluster{Store: store, t: t, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
 	c.Housekeeper = New(Config{
-		Log: c, State: store, Presence: sites.NewPresence(time.Hour, watch.New()), Logger: quiet,
+		Log: c, State: store, Presence: sites.NewPresence(time.Hour, watch.New(), func() string { return "https://consort.example" }), Logger: quiet,
 		WallClock: func() time.Time { return c.now }, ReportTime: time.Hour,
 	})
 	c.cfg.Presence.BeginTerm()
@@ -74,7 +77,7 @@ func (c *oldCluster) do(body proto.Message) {
 // migrateAfterPoll lets a site report a rule, and returns the step of the migration after a round.
 func (c *oldCluster) migrateAfterPoll(site string, rule siteapi.AcceptRule) (step state.Migration_Step) {
 	c.t.Helper()
-	err := c.cfg.Presence.StorePoll(site, siteapi.PollRequest{Accepts: []siteapi.AcceptRule{rule}}, time.Now())
+	err := c.cfg.Presence.StorePoll(site, siteapi.PollRequest{Accepts: []siteapi.AcceptRule{rule}, Capabilities: currentAgent}, time.Now())
 	if err == nil {
 		err = c.migrate(c.t.Context(), c.now, new(earliest))
 	}
@@ -105,7 +108,7 @@ func TestLateSiteKeepsWhatItsPolicyAllows(t *testing.T) {
 	c.dates.beginTerm()
 	c.cfg.ReportTime = 0
 	c.do(&command.FeatureLevel{Level: command.LevelSecondRelease})
-	if err := c.cfg.Presence.StorePoll("rome", siteapi.PollRequest{Problem: "a typo"}, time.Now()); err != nil {
+	if err := c.cfg.Presence.StorePoll("rome", siteapi.PollRequest{Problem: "a typo", Capabilities: currentAgent}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if step := c.migrateAfterPoll("paris", siteapi.AcceptRule{Definition: "other"}); step != state.Migration_FINISHED {

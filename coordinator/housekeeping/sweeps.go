@@ -30,7 +30,7 @@ func (h *Housekeeper) expireSweeps(ctx context.Context, now time.Time) error {
 
 // keepNeeded postpones the destruction of the due jobs whose files are inputs of rows that have no job yet.
 func (h *Housekeeper) keepNeeded(ctx context.Context, due []string, passed time.Time) error {
-	if len(due) == 0 || h.cfg.Needed == nil || h.cfg.State.Level() < command.LevelThirdRelease {
+	if len(due) == 0 || h.cfg.Needed == nil {
 		return nil
 	}
 	needed, err := h.cfg.Needed()

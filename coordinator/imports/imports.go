@@ -23,7 +23,6 @@ const maxSource = 500
 // State is the replicated state.
 type State interface {
 	View(func(*state.View) error) error
-	Level() uint32 // the feature level of the cluster
 }
 
 // Files has the files of all nodes.
@@ -50,19 +49,12 @@ type Service struct{ cfg Config }
 // New returns a Service.
 func New(cfg Config) *Service { return &Service{cfg} }
 
-// Allow fails unless p may import, and the cluster can. Callers ask before they read a large request.
+// Allow fails unless p may import. Callers ask before they read a large request.
 func (s *Service) Allow(ctx context.Context, p auth.Principal) error {
 	if err := s.cfg.Guard.Allow(p, auth.Import, auth.Cluster); err != nil {
 		return err
 	}
-	if err := s.cfg.Log.WaitRead(ctx); err != nil {
-		return err
-	}
-	if s.cfg.State.Level() < command.LevelSecondRelease {
-		return fmt.Errorf("%w: an import needs feature level %d; see consort cluster upgrade", command.ErrInvalid,
-			command.LevelSecondRelease)
-	}
-	return nil
+	return s.cfg.Log.WaitRead(ctx)
 }
 
 // begin checks a request with some entries from a source.

@@ -86,9 +86,6 @@ func (s *Service) findTargets(ctx context.Context, p auth.Principal, texts []str
 	if len(texts) == 0 {
 		return nil, nil
 	}
-	if s.cfg.State.Level() < command.LevelFourthRelease {
-		return nil, invalidAfter("--after needs feature level %d; see consort cluster upgrade", command.LevelFourthRelease)
-	}
 	if len(texts)+strings.Count(strings.Join(texts, ""), setting.AfterOr) > state.MaxDependencies {
 		return nil, invalidAfter("a job can wait for at most %d jobs or sweeps; combine the jobs into one sweep", state.MaxDependencies)
 	}

@@ -61,10 +61,6 @@ func (s *Service) awaitJob(j *Job, declared *definition.Input, result string) ([
 
 // checkAwaited refuses a result that the definition d of a source cannot make.
 func (s *Service) checkAwaited(declared *definition.Input, d *definition.Definition, source, result string) error {
-	if s.cfg.State.Level() < command.LevelSecondRelease {
-		return invalidInput(declared.Name, "%s has no results yet, and waiting for them needs feature level %d; "+
-			"see consort cluster upgrade", source, command.LevelSecondRelease)
-	}
 	if err := checkCollected(declared, d, source); err != nil {
 		return err
 	}

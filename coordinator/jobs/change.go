@@ -189,17 +189,9 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 		}
 	}
 	body.Resources = mergeResources(j.Spec.Resources, checked.resources, r)
-	if len(checked.parameters) > 0 || body.Resources != nil {
-		body.Resources = withFeaturesFor(j, checked.parameters, body.Resources)
-	}
 	changeSettings(body, r.Values, j)
 	if len(r.After) > 0 {
 		body.After = &command.After{All: checked.after.GetAll()}
-	}
-	if r.RunLimit != nil {
-		if err := s.checkRunLimit(ctx, j.Job, *r.RunLimit); err != nil {
-			return nil, err
-		}
 	}
 	if r.Notify != nil && p.Owner() != j.Owner {
 		return nil, fmt.Errorf("%w: only the owner of a job can ask for a notification", command.ErrInvalid)
@@ -209,23 +201,6 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 		return nil, err
 	}
 	return &Updated{Retracted: s.retracted(id, body.SetInputs), Doubts: checked.doubts}, nil
-}
-
-// checkRunLimit refuses a run limit that a site would not apply. From LevelSecondRelease, the state does that itself.
-func (s *Service) checkRunLimit(ctx context.Context, j *state.Job, seconds int64) error {
-	if j.Epoch == 0 || s.cfg.State.Level() >= command.LevelSecondRelease {
-		return nil
-	}
-	return s.view(ctx, func(v *state.View) error {
-		newest, err := v.Attempt(j.Id, j.Epoch)
-		if err != nil {
-			return err
-		}
-		if problem := state.RunLimitProblem(j, newest, seconds); problem != "" {
-			return fmt.Errorf("%w: %s", command.ErrIllegalPhase, problem)
-		}
-		return nil
-	})
 }
 
 // namedInputs returns the inputs that the request names, without those that come from defaults.

@@ -219,14 +219,12 @@ func (s *Service) prepare(
 		Portals:             s.PortalsOf(p),
 		Sources:             r.Sources,
 		After:               checked.after,
+		CoordinatorVersion:  s.cfg.Version,
 	}
 	setSettings(body, r.Values)
 	body.ForSlurm = r.Row == "" && s.WhyNotForSlurm(d) == ""
 	body.IgnoredFields = listIgnored(r.Ignored)
 	body.ReuseLater = r.Reuse && (body.After != nil || slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited))
-	if s.cfg.State.Level() >= command.LevelSecondRelease {
-		body.CoordinatorVersion = s.cfg.Version
-	}
 	return body, checked.doubts, nil
 }
 
@@ -316,7 +314,7 @@ func (s *Service) check(
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
-	out := &checked{resources: resources(d, needs, values), folders: folderLists{}, doubts: d.Doubts(values)}
+	out := &checked{resources: resources(d, needs), folders: folderLists{}, doubts: d.Doubts(values)}
 	out.doubts = append(out.doubts, d.LostDigits(r.Parameters)...)
 	if greatest := d.Duration.Max; orZero(r.RunLimit) > seconds(greatest) { // UWS lets a service lower it
 		out.doubts = append(out.doubts, definition.Problem{
@@ -425,10 +423,10 @@ func checkSizes(r Request) error {
 	return nil
 }
 
-func resources(d *definition.Definition, r definition.Resources, values definition.Values) *command.Resources {
+func resources(d *definition.Definition, r definition.Resources) *command.Resources {
 	return &command.Resources{
 		Nodes: int32(r.Nodes), Tasks: int32(r.Tasks), Cores: int32(r.Cores), Gpus: int32(r.GPUs),
 		MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
-		ShortestPartSeconds: int64(d.ShortestPart().Seconds()), Features: shape.Features(d, values),
+		ShortestPartSeconds: int64(d.ShortestPart().Seconds()), Features: shape.Features(d),
 	}
 }

@@ -23,10 +23,6 @@ import (
 
 // checkTableInput refuses the table of a sweep where the user has more likely forgotten to name a result.
 func (s *Service) checkTableInput(declared *definition.Input, sweep *state.Sweep) error {
-	if s.cfg.State.Level() < command.LevelThirdRelease {
-		return invalidInput(declared.Name, "the table of a sweep needs feature level %d; see consort cluster upgrade",
-			command.LevelThirdRelease)
-	}
 	mayBeECSV := func(kind string) bool {
 		return strings.HasPrefix(kind, "text/") || strings.Contains(kind, "ecsv") || strings.HasPrefix(kind, "*/") ||
 			kind == "application/octet-stream"

@@ -101,10 +101,6 @@ func (s *Service) input(
 		}
 		return s.jobInput(ctx, p, d, declared, ref, r, lists)
 	}
-	if ref.Kind == definition.FromURL && siteapi.IsS3(ref.Ref) && s.cfg.State.Level() < command.LevelSecondRelease {
-		return nil, invalidInput(name, "s3:// needs feature level %d; see consort cluster upgrade",
-			command.LevelSecondRelease)
-	}
 	inputs, err := fetchedInput(declared, ref)
 	s.noteKeyPortal(p, inputs)
 	return inputs, err

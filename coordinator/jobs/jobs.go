@@ -35,7 +35,6 @@ var (
 type State interface {
 	View(func(*state.View) error) error
 	Active(id string) *state.ActiveJob
-	Level() uint32 // the feature level of the cluster
 }
 
 // Files is the content store.
@@ -83,8 +82,6 @@ type Config struct {
 	MaxWaiters int
 	// WriteTable writes the table of a sweep as ECSV, as p may read it.
 	WriteTable func(ctx context.Context, p auth.Principal, sweep string, to io.Writer) error
-	// SiteLevel returns sites.Status.Level.
-	SiteLevel func(site string) int
 	// RowIndex finds a row of a sweep by its name. It fails with command.ErrNotFound.
 	RowIndex func(sweep, name string) (uint32, error)
 }

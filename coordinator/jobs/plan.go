@@ -16,13 +16,12 @@ import (
 func Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
 	d := published.Definition
 	asked, _ := d.Resources(r.Parameters)
-	values, _ := d.Check(r.Parameters, false)
 	j := &Job{
 		Job: &state.Job{
 			Owner: p.Owner(), Definition: d.Name, DefinitionVersion: d.Version, Digest: published.Record.Digest,
 			RunLimitSeconds: seconds(d.Duration.Default), Key: d.Key,
 		},
-		Spec:       &state.Spec{Resources: resources(d, asked, values), SiteChoice: siteChoice(r.Values, nil)},
+		Spec:       &state.Spec{Resources: resources(d, asked), SiteChoice: siteChoice(r.Values, nil)},
 		Definition: d,
 	}
 	if r.RunLimit != nil {

@@ -13,11 +13,10 @@ func (s *Service) PrepareImported(
 	ctx context.Context, published *definitions.Published, parameters []*command.Parameter,
 ) (*command.CreateJob, error) {
 	d := published.Definition
-	given := givenValues(parameters)
 	needs, _ := d.Resources(nil)
 	body := &command.CreateJob{
 		Definition: d.Name, Version: d.Version, Digest: published.Record.Digest, Retry: retryPolicy(d),
-		Resources:       resources(d, needs, d.Effective(func(name string) []string { return given[name] })),
+		Resources:       resources(d, needs),
 		RunLimitSeconds: seconds(d.Duration.Default), MaxRunLimitSeconds: seconds(d.Duration.Max),
 	}
 	var largeValues *command.Input

@@ -89,10 +89,6 @@ func (s *Service) Git(j *Job) (git *userapi.Git, err error) {
 func (s *Service) StoreSources(
 	ctx context.Context, p auth.Principal, ref string, asked *userapi.ScriptSources,
 ) (*userapi.StoredSources, error) {
-	if s.cfg.State.Level() < command.LevelFourthRelease {
-		return nil, fmt.Errorf("%w: recording where a script's files come from needs feature level %d",
-			command.ErrNotFound, command.LevelFourthRelease)
-	}
 	found, err := s.cfg.Definitions.Find(p, ref)
 	if err != nil {
 		return nil, err
@@ -132,7 +128,7 @@ func (s *Service) saveSources(
 		return "", err
 	}
 	var origin string
-	if len(ranks) > 0 && s.cfg.State.Level() >= command.LevelFifthRelease {
+	if len(ranks) > 0 {
 		origin = filelist.Hash(text)
 		sources.DirectoryRanks = ranks
 		if text, err = json.Marshal(sources); err != nil {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
-	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -176,10 +176,17 @@ func didTheSame(
 	return isSameWork(d, did, work{body.Parameters, body.Inputs}), nil
 }
 
-// mayHaveOverwrittenInput reports whether an older agent may have put an input of a job at the path of an output. Its
-// code then found another folder than it would find today.
+// mayHaveOverwrittenInput reports whether a stored job is from the time when an input could take the path of an output,
+// and has such an input. Its code then found another folder than it would find today.
 func mayHaveOverwrittenInput(d *definition.Definition, j *state.Job, spec *state.Spec) bool {
-	return !j.EndedFromLevel12 && shape.InputsLevel(d, spec) >= definition.LevelThirdRelease
+	if j.EndedFromLevel12 || !d.HasInputInWorkFolder() {
+		return false
+	}
+	given := givenValues(spec.GetParameters())
+	values := d.Effective(func(name string) []string { return given[name] })
+	return slices.ContainsFunc(spec.GetInputs(), func(in *command.Input) bool {
+		return d.MayTakeOutputPath(in.Name, cmp.Or(in.FileName, in.Url), values)
+	})
 }
 
 // retracted returns the identifiers of the retracted files among a job's inputs. An error is only logged, because the

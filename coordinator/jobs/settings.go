@@ -32,8 +32,7 @@ func (s *Service) checkSettings(p auth.Principal, v setting.Values) []definition
 			return
 		}
 		for _, name := range sites {
-			isPersonal := ids.ValidSite(name) && s.cfg.State.Level() >= command.LevelThirdRelease
-			if name != "" && !ids.ValidName(name) && !isPersonal {
+			if name != "" && !ids.ValidName(name) && !ids.ValidSite(name) {
 				add(field, "%.64q cannot be the name of a site or tag", name)
 			}
 		}
@@ -54,9 +53,6 @@ func (s *Service) checkSettings(p auth.Principal, v setting.Values) []definition
 	}
 	if priority := orZero(v.Priority); priority < -state.MaxPriority || priority > state.MaxPriority {
 		add(setting.PriorityField, "must be a whole number from %d to %d", -state.MaxPriority, state.MaxPriority)
-	}
-	if v.MoreMemory != nil && s.cfg.State.Level() < command.LevelSecondRelease {
-		add(setting.MoreMemoryField, "needs feature level %d; see consort cluster upgrade", command.LevelSecondRelease)
 	}
 	checkSites(setting.SiteField, v.Sites)
 	checkSites(setting.AvoidSiteField, v.AvoidSites)

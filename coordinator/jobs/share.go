@@ -90,10 +90,6 @@ func (s *Service) AddLink(
 		Id: strings.ToLower(rand.Text()[:10]), Sha256: sum[:], Transfers: transfers,
 		ExpiresUs: s.cfg.WallClock().AddDate(0, 0, days).UnixMicro(),
 	}
-	if s.cfg.State.Level() < command.LevelThirdRelease { // every link allows transfers, and the log has no such field
-		link.Transfers = true
-		transfers = false
-	}
 	return link, secret, s.changeSharing(ctx, p, id, &command.AddLink{
 		Job: id, Id: link.Id, Sha256: link.Sha256, ExpiresUs: link.ExpiresUs, Transfers: transfers,
 	})

@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"consort/coordinator/command"
@@ -15,20 +14,6 @@ import (
 
 // This file decides what is left to the Slurm of a personal site; see apply_slurm.go in package state.
 
-// WhySlurmKeepsNoQueue returns why the job scripts of a personal site wait in Consort, or "" if they do not.
-func (s *Service) WhySlurmKeepsNoQueue(site string) string {
-	level := s.cfg.SiteLevel(site)
-	switch {
-	case s.cfg.State.Level() < command.LevelFifthRelease:
-		return "the server needs an upgrade"
-	case level == 0:
-		return fmt.Sprintf("the agent of %s is offline", ids.ShortSite(site))
-	case level < definition.LevelFifthRelease:
-		return "the site's agent needs an upgrade: consort site connect --upgrade " + ids.ShortSite(site)
-	}
-	return ""
-}
-
 // WhyNotForSlurm returns why the jobs of a definition wait in Consort, or "" if Slurm gets them at once.
 func (s *Service) WhyNotForSlurm(d *definition.Definition) string {
 	switch {
@@ -37,7 +22,7 @@ func (s *Service) WhyNotForSlurm(d *definition.Definition) string {
 	case d.OwnSite().InPlace == nil:
 		return "it runs in copies of the project, and not in place (--chdir)"
 	}
-	return s.WhySlurmKeepsNoQueue(d.OwnSite().Name)
+	return ""
 }
 
 // handOver is the search for the dependencies that Slurm can wait for.

@@ -136,7 +136,7 @@ func compareUse(used []usedJob, overLimit int, limits *definition.Limits) *Use {
 	if n := max(1, math.Ceil(cores-0.1), float64(limits.Cores.Min)); !isMulti && use.Cores.isClear(cores, n) {
 		use.Cores.Advice = fmt.Sprintf("Ask for %.0f instead of %.0f cores: no job used more.", n, use.Cores.Asked)
 	}
-	// With several processes, samples can miss the peak, and old agents measure only the largest process.
+	// With several processes, samples can miss the peak.
 	isMulti = isMulti || cores > 1.1
 	size := max(roundSize(int64(memory*1.5)), int64(limits.Memory.Min))
 	if !isMulti && use.Memory.isClear(memory, float64(size)) {

@@ -24,7 +24,7 @@ func (s *Service) FirstValues(list []*state.Job) (map[string]*userapi.Value, err
 				continue
 			}
 			d, err := s.cfg.Definitions.OfJob(j.Definition, j.DefinitionVersion)
-			if err != nil || !d.HasValuesKey { // the list is useful without it
+			if err != nil || !d.ReturnsValues() { // the list is useful without it
 				continue
 			}
 			results, err := v.Results(j.Id)

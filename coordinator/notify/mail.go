@@ -95,7 +95,7 @@ func (m *mails) showProblem(ctx context.Context, owner, why string) {
 	if why != "" {
 		why = "the last email to " + user.GetEmail() + " was not sent: " + why
 	}
-	if why == user.GetMailProblem() || m.cfg.State.Level() < command.LevelThirdRelease {
+	if why == user.GetMailProblem() {
 		return
 	}
 	mark := &command.MarkNotified{Notify: state.NotifyMail, Owner: owner, MailProblem: &why}

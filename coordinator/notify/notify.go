@@ -26,7 +26,6 @@ import (
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
-	Level() uint32
 }
 
 // Config is the configuration of a Service.

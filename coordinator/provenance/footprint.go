@@ -5,14 +5,13 @@ import (
 	"fmt"
 
 	"consort/coordinator/auth"
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/coordinator/usage"
 	"consort/shared/userapi"
 )
 
 // Footprint sums what a job, or the job that made a file, has used. Unless alone is set, it adds all jobs from which
-// that came, each once. Errors are ErrNotFound, *InvalidError and usage.ErrLevel.
+// that came, each once. Errors are ErrNotFound and *InvalidError.
 func (s *Service) Footprint(ctx context.Context, p auth.Principal, id string, alone bool) (*userapi.Footprint, error) {
 	var footprint *userapi.Footprint
 	memory := newSearchMemory(ctx)
@@ -21,9 +20,6 @@ func (s *Service) Footprint(ctx context.Context, p auth.Principal, id string, al
 		start, err := s.findTarget(v, p, id)
 		if err != nil {
 			return err
-		}
-		if v.Level() < command.LevelSecondRelease {
-			return usage.ErrLevel
 		}
 		options := traversalOptions{direction: Back, depth: All, limit: maxVisitedJobs, withFailed: true, onlyJobs: true}
 		if alone {

@@ -24,7 +24,6 @@ import (
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
-	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -133,8 +132,6 @@ func (s *Service) checkJob(p auth.Principal, j *jobs.Job, about string) error {
 		return refuse(ErrUnavailable, "the job has ended; download its files with: consort job results get %s", j.Id)
 	case !IsRunning(j):
 		return refuse(ErrUnavailable, "the job is not running at the moment: it is %s", j.Phase)
-	case s.cfg.State.Level() < command.LevelFourthRelease:
-		return refuse(ErrUnavailable, "watching a job needs feature level 13; an operator can run: consort cluster upgrade")
 	case about == siteapi.AboutUse || j.Definition == nil:
 		return nil
 	}
@@ -211,10 +208,6 @@ func (s *Service) askSite(ctx context.Context, r request, within time.Duration) 
 	q := r.Question
 	if !s.cfg.Presence.IsOnline(r.Site) {
 		return siteapi.JobAnswer{}, refuse(ErrUnavailable, "the site %s is offline; try again later", r.Site)
-	}
-	if s.cfg.Presence.Poll(r.Site).Level() < definition.LevelFourthRelease {
-		return siteapi.JobAnswer{}, refuse(ErrUnavailable, "the site %s needs a newer agent to show a running "+
-			"job. The files are at that site, in %s-%d/work under the agent's work directory", r.Site, q.Attempt.Job, q.Attempt.Epoch)
 	}
 
 	q.ID = rand.Text()

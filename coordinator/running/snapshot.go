@@ -74,7 +74,7 @@ func (s *Service) Take(ctx context.Context, p auth.Principal, j *jobs.Job, file 
 
 // Find returns a snapshot that Take has just returned, even if the file has changed or the job has ended since.
 func (s *Service) Find(ctx context.Context, j *jobs.Job, sha256 string) (Snapshot, error) {
-	if !ids.ValidSHA256(sha256) || s.cfg.State.Level() < command.LevelFourthRelease {
+	if !ids.ValidSHA256(sha256) {
 		return Snapshot{}, errExpired
 	}
 	q := siteapi.JobQuestion{Attempt: siteapi.AttemptRef{Job: j.Id}, WithoutStaying: !j.AllowsTransfers()}

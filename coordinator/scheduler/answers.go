@@ -197,8 +197,6 @@ func (a *Answer) Text() string {
 func (a *Answer) startText() string {
 	const accepts = "it accepts the job"
 	switch {
-	case a.HasJob && a.hasOlderAgent:
-		return "the job waits there; it cannot move, because the site has an older agent"
 	case a.HasJob && a.Queue == nil:
 		return "the job waits there"
 	case a.HasJob:

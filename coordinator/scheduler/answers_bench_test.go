@@ -25,7 +25,7 @@ func BenchmarkAnswers(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = store.Close() })
-	presence := sites.NewPresence(time.Hour, watch.New())
+	presence := sites.NewPresence(time.Hour, watch.New(), func() string { return "https://consort.example" })
 	var entries []state.Entry
 	for i := range count {
 		name := fmt.Sprintf("site%04d", i)
@@ -36,7 +36,8 @@ func BenchmarkAnswers(b *testing.B) {
 		}
 		entries = append(entries, state.Entry{Index: uint64(i + 1), Term: 1, Data: command.Stamp(data, time.Now())})
 		err = presence.StorePoll(name, siteapi.PollRequest{
-			Boot: "b", Total: siteapi.Capacity{Slots: 8, Cores: 8, MemoryBytes: 64 << 30},
+			Capabilities: siteapi.Capabilities{Features: siteapi.FeatureLevels(definition.KnownLevel)},
+			Boot:         "b", Total: siteapi.Capacity{Slots: 8, Cores: 8, MemoryBytes: 64 << 30},
 			Accepts: []siteapi.AcceptRule{{Definition: "other"}, {Definition: "fold", MaxMemoryBytes: int64(1+i%16) << 30}},
 			URLs:    []string{"https://archive.example/", "https://data.example/public/"},
 		}, time.Now())

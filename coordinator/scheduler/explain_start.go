@@ -16,13 +16,12 @@ type outlook struct {
 	Queue *queuestatus.Status // in which the job would wait; nil without a report
 	Free  siteapi.Capacity    // the part of the site's offer that is idle
 
-	isAtLimit     bool // the site's offer has no room for the job, whatever is idle
-	hasOlderAgent bool
+	isAtLimit bool // the site's offer has no room for the job, whatever is idle
 }
 
 func (s *Scheduler) outlookAt(needs *shape.Needs, site *shape.Site) outlook {
 	poll := site.Poll
-	o := outlook{Start: userapi.StartUnknown, Free: poll.Free, hasOlderAgent: len(poll.Queues) == 0}
+	o := outlook{Start: userapi.StartUnknown, Free: poll.Free}
 	if report := needs.QueueAt(site); report != nil {
 		if !report.IsBlocked(needs.Demand().Size(needs.RunLimit)) { // then the blocks of other jobs do not matter
 			report = new(*report)

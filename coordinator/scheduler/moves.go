@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"consort/coordinator/command"
 	"consort/coordinator/scheduler/queue"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
@@ -61,9 +60,7 @@ func (s *Scheduler) planMoves() (wait time.Duration) {
 	}
 
 	isPending := false
-	if s.cfg.State.Level() >= command.LevelFourthRelease {
-		s.queue.AllowMoves(moveSource{s})
-	}
+	s.queue.AllowMoves(moveSource{s})
 	if s.queue.MayMove() {
 		s.refused.sites = nil
 		isPending = s.queue.PlanMoves(s.cfg.Now())

@@ -30,7 +30,6 @@ type State interface {
 	OpenAttempts(site string) []state.OpenAttempt
 	Accounts() *state.Accounts
 	SitesVersion() uint64
-	Level() uint32
 }
 
 // Leases grants attempts to sites.

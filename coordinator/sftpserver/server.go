@@ -80,9 +80,6 @@ type Server struct {
 	ssh         *ssh.ServerConfig
 	connections connections
 	turns       *turns
-	// Older agents and other clients read a file again to continue it, so their turns never end. They have their own
-	// places, or they could keep all other sites waiting.
-	oldTurns *turns
 }
 
 // NewServer returns a server; Serve starts it.
@@ -97,7 +94,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		maxUnauthenticatedPerAddress: cfg.MaxUnauthenticatedPerAddress,
 		now:                          time.Now, open: map[net.Conn]*connection{}, knownAddresses: map[string]bool{},
 	}}
-	s.turns, s.oldTurns = newTurns(cfg.MaxConns), newTurns(cfg.MaxConns)
+	s.turns = newTurns(cfg.MaxConns)
 	s.ssh = &ssh.ServerConfig{
 		Config: ssh.Config{Ciphers: []string{
 			ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherChaCha20Poly1305, ssh.CipherAES128CTR, ssh.CipherAES256CTR,
@@ -221,12 +218,8 @@ func (s *Server) serveConn(ctx context.Context, nc net.Conn) {
 	})
 
 	session := &session{server: s, site: site, ctx: ctx, log: log, end: cancel}
-	turns, client := s.turns, string(conn.ClientVersion())
-	if client != siteapi.SSHFirstConnection && client != siteapi.SSHExtraConnection {
-		turns = s.oldTurns
-	}
-	defer turns.leave(session)
-	if !turns.enter(session, client == siteapi.SSHExtraConnection) {
+	defer s.turns.leave(session)
+	if !s.turns.enter(session, string(conn.ClientVersion()) == siteapi.SSHExtraConnection) {
 		conn.Close()
 	}
 	serveChannels(session, chans, &wg)

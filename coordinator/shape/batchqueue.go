@@ -6,7 +6,7 @@ import "consort/shared/siteapi"
 func (n *Needs) Demand() siteapi.Demand { return n.resources.Value().Demand }
 
 // QueueAt returns the report about the batch queue in which the job would wait at a site. It is nil if the site has
-// sent none, as older agents do.
+// sent none.
 func (n *Needs) QueueAt(site *Site) *siteapi.BatchQueue {
 	s := n.exact()
 	index := s.QueueIndex(site.Poll)

@@ -2,12 +2,9 @@ package shape
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"consort/coordinator/command"
-	"consort/shared/definition"
-	"consort/shared/siteapi"
 )
 
 // WithCredentials returns the needs of a job whose owner has these credentials: only sites that may get them can run it,
@@ -36,7 +33,7 @@ func (n *Needs) WithCredentials(all []*command.Credential) *Needs {
 
 // credentialLine has all of a credential that decides which sites get it.
 func credentialLine(c *command.Credential) string {
-	return c.GetName() + "\t" + strconv.FormatBool(c.NeedsNewAgent()) + "\t" + strings.Join(c.GetSites(), "\t")
+	return c.GetName() + "\t" + strings.Join(c.GetSites(), "\t")
 }
 
 // CredentialRefusal returns why a site does not get a credential, or nil. No site gets a credential that is nil.
@@ -46,24 +43,15 @@ func (s *Site) CredentialRefusal(c *command.Credential) *Reason {
 
 func (s *Site) refusalOfLine(line string) *Reason {
 	fields := strings.Split(line, "\t")
-	name, level, sites := fields[0], definition.LevelSecondRelease, fields[2:]
-	if fields[1] == "true" {
-		level = definition.LevelThirdRelease
-	}
-	knowsThem := siteapi.FeatureLevels(level)
+	name, sites := fields[0], fields[1:]
 	switch {
 	case !slices.Contains(sites, s.Name):
 		return &Reason{Rule: RuleCredential, what: name}
-	case !slices.Contains(s.Poll.Capabilities.Features, knowsThem[len(knowsThem)-1]):
-		return &Reason{Rule: RuleFeature, what: featureCredentials}
 	case s.KeyExposed || s.Poll.Unprotected != "":
 		return &Reason{Rule: RuleCredential}
 	}
 	return nil
 }
-
-// featureCredentials names what an older agent lacks.
-const featureCredentials = "jobs that need such a credential; it needs a newer consort-agent"
 
 // checkCredentials returns why a site does not get one of the credentials of the jobs, or nil.
 func (s *Shape) checkCredentials(site *Site) *Reason {

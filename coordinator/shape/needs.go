@@ -5,7 +5,6 @@
 package shape
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -34,9 +33,8 @@ type Needs struct {
 	urls      []string // inputs that the site fetches
 	linked    []string // names of the credentials that files behind them have turned out to need
 
-	credentials string      // see Shape
-	spec        *state.Spec // until AddDefinition
-	forSlurm    bool        // as in state.Job
+	credentials string // see Shape
+	forSlurm    bool   // as in state.Job
 }
 
 // Code is the code of a job: a version of a definition, with the key that has signed it.
@@ -90,7 +88,6 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		owner:    unique.Make(j.Owner),
 		urls:     urlsOf(spec.Inputs),
 		linked:   j.LinkedCredentials,
-		spec:     spec,
 		forSlurm: j.ForSlurm,
 		resources: unique.Make(resources{
 			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(asked.GetFeatures()),
@@ -99,12 +96,9 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 	}
 }
 
-// AddDefinition adds what is not in the records of the job: the software and packages that its code needs, and the
-// agent that the names of its inputs need. It returns n. With a nil definition, only the agent checks whether a site
-// can provide the software together.
+// AddDefinition adds what is not in the records of the job: the software and packages that its code needs. It
+// returns n. With a nil definition, only the agent checks whether a site can provide the software together.
 func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
-	spec := n.spec
-	n.spec = nil // a queue has many Needs
 	if d == nil {
 		return n
 	}
@@ -117,10 +111,8 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 		r.Demand = siteapi.Resources{}.Demand()
 		r.scratchBytes = 0
 	}
-	level := InputsLevel(d, spec)
 	if n.forSlurm {
 		r.Total = siteapi.Capacity{}
-		level = max(level, definition.LevelFifthRelease)
 	}
 	if len(d.Software) > 1 {
 		var names []string
@@ -129,29 +121,8 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 		}
 		r.software = joinLines(names)
 	}
-	if levels := siteapi.FeatureLevels(level); levels != nil {
-		r.features = joinLines(slices.AppendSeq(levels, eachLine(r.features)))
-	}
 	n.resources = unique.Make(r)
 	return n
-}
-
-// InputsLevel returns the lowest level of an agent that keeps the inputs of a job away from its outputs. It is not
-// stored with the job, because a step of a chain learns the names of its inputs later.
-func InputsLevel(d *definition.Definition, spec *state.Spec) int {
-	level := definition.LevelFirstRelease
-	if !d.HasInputInWorkFolder() {
-		return level
-	}
-	given := map[string][]string{}
-	for _, p := range spec.GetParameters() {
-		given[p.Name] = p.Values
-	}
-	values := d.Effective(func(name string) []string { return given[name] })
-	for _, in := range spec.GetInputs() {
-		level = max(level, d.InputLevel(in.Name, cmp.Or(in.FileName, in.Url), values))
-	}
-	return level
 }
 
 // Code returns the code that the job runs.
@@ -212,10 +183,10 @@ func Inputs(all []*command.Input) (sent []siteapi.Input) {
 // softwarePrefix begins a feature that is a version of software, as in "software:astropy >=6". Names have no spaces.
 const softwarePrefix = "software:"
 
-// Features returns what a job with these values needs in addition to numbers, for the field features of
-// its resources: siteapi.Feature… and versions of software.
-func Features(d *definition.Definition, values definition.Values) []string {
-	all := siteapi.FeatureLevels(max(d.Level(), d.ValuesLevel(values)))
+// Features returns what a job needs in addition to numbers, for the field features of its resources: siteapi.Feature…
+// and versions of software.
+func Features(d *definition.Definition) []string {
+	all := []string{siteapi.FeatureLevel(d.Level())}
 	if d.Run.Launcher == "mpi" {
 		all = append(all, siteapi.FeatureMPI)
 	}

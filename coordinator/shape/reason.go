@@ -124,7 +124,7 @@ func (r *Reason) Text() string {
 		return "its policy does not allow " + need
 	case RuleFeature:
 		if strings.HasPrefix(r.what, siteapi.FeatureLevelPrefix) {
-			return "it needs a newer consort-agent for this code or its values"
+			return "it needs a newer consort-agent for this code"
 		}
 		return "it cannot run " + cmp.Or(featureNames[r.what], r.what)
 	case RuleSoftware:

@@ -33,9 +33,9 @@ func (s *Site) isOpenTo(owner string) bool {
 	return s.MayUse == nil || owner == siteapi.TestOwner || s.MayUse(owner)
 }
 
-// distrust returns why the site's agent would refuse a reproduction, or "". Older agents accept trust without sites.
+// distrust returns why the site's agent would refuse a reproduction, or "".
 func (s *Site) distrust(r *definition.Reproduction) string {
-	if r == nil || r.Sites == nil && s.Poll.Level() < definition.LevelFourthRelease {
+	if r == nil {
 		return ""
 	}
 	return r.Distrust(s.Name)

@@ -22,6 +22,7 @@ const distrustTime = 5 * time.Minute
 // users (presencecopy.go).
 type Presence struct {
 	offlineAfter time.Duration // silence after which a site counts as offline
+	serverURL    func() string // from which sites download the agent
 	created      time.Time
 	hub          *watch.Hub
 	changes      *watch.Changes // by the name of the site
@@ -50,6 +51,7 @@ type sitePresence struct {
 	offer         uint64           // number of the newest offer
 	grants        Grants
 	compared      time.Time // when its attempts were last compared with the state
+	reminded      time.Time // when the agent last got ErrOutdated
 
 	unconfirmed time.Time // when a lease was taken back that it had not confirmed; zero: it is trusted
 	ignored     int       // how often in a row that happened although it polled
@@ -81,9 +83,9 @@ func (st *sitePresence) answers() *siteapi.PollRequest {
 type Grants struct{ begun, done int }
 
 // NewPresence returns an empty Presence. A site counts as offline if it has not polled for the time offlineAfter.
-func NewPresence(offlineAfter time.Duration, hub *watch.Hub) *Presence {
+func NewPresence(offlineAfter time.Duration, hub *watch.Hub, serverURL func() string) *Presence {
 	return &Presence{offlineAfter: offlineAfter, hub: hub, sites: map[string]*sitePresence{}, leaderSince: time.Now(),
-		fresh: map[string]struct{}{}, changes: watch.NewChanges(), created: time.Now()}
+		fresh: map[string]struct{}{}, changes: watch.NewChanges(), created: time.Now(), serverURL: serverURL}
 }
 
 // BeginTerm is called when this node becomes the leader. The silence of all sites is measured from now on.
@@ -117,7 +119,7 @@ func (p *Presence) change(name string) *sitePresence {
 func (p *Presence) Version() uint64 { return p.version.Load() }
 
 // StorePoll stores a poll of the agent that works for a site. Other agents get ErrDisputed or ErrReplaced. arrived is
-// when the poll reached a node: a new leader gets waiting polls in any order.
+// when the poll reached a node: a new leader gets waiting polls in any order. After ErrOutdated, the poll is stored too.
 func (p *Presence) StorePoll(name string, r siteapi.PollRequest, arrived time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,9 +133,13 @@ func (p *Presence) StorePoll(name string, r siteapi.PollRequest, arrived time.Ti
 	if st.ignored <= 1 { // a cut line explains that
 		st.unconfirmed = time.Time{}
 	}
+	if st.boot != r.Boot {
+		st.reminded = time.Time{}
+	}
+	outdated := p.drainIfOutdated(name, &r)
 	st.boot, st.arrived, st.seen, st.poll = r.Boot, arrived, time.Now(), r
 	st.reported = arrived
-	return nil
+	return st.remind(outdated)
 }
 
 // Poll returns the newest poll of a site that has polled since this process was started.
@@ -353,7 +359,7 @@ type Status struct {
 	Online       bool
 	LastSeen     time.Time
 	Version      string           // of the agent
-	Level        int              // of the definitions that the agent runs; 0: not known
+	IsOutdated   bool             // the agent gets no jobs until it is upgraded; Problem says how
 	Batch        string           // its batch system
 	Total, Free  siteapi.Capacity // Free: see queuestatus.FreeRoom
 	OpenAttempts int
@@ -377,14 +383,11 @@ func (p *Presence) Status(name string) Status {
 	if st == nil {
 		return Status{}
 	}
-	level := 0
-	if st.poll.Boot != "" { // a follower's copy of a very large poll has only the room
-		level = st.poll.Level()
-	}
 	queues := queuestatus.InUse(&st.poll)
 	return Status{
-		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Level: level, Batch: st.poll.BatchSystem,
-		Total: st.poll.Total, Problem: st.answers().Problem, Tags: st.poll.Tags,
+		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Batch: st.poll.BatchSystem,
+		IsOutdated: st.poll.IsOutdated,
+		Total:      st.poll.Total, Problem: st.answers().Problem, Tags: st.poll.Tags,
 		Free:      queuestatus.FreeRoom(st.free, queues, st.reportAge()),
 		ReportAge: st.reportAge(), queues: queues,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),

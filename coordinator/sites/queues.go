@@ -21,7 +21,7 @@ func (st *sitePresence) reportAge() time.Duration {
 	return max(0, time.Since(st.reported))
 }
 
-// Queues describes the batch queues of a site that is online. Older agents report none.
+// Queues describes the batch queues of a site that is online.
 func (s *Status) Queues() (all []userapi.QueueStatus) {
 	if !s.Online {
 		return nil

@@ -301,7 +301,7 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	if c.RunLimitSeconds != nil && levelOf(t.batch.meta) >= command.LevelSecondRelease {
 		newest := new(Attempt)
 		t.get(keyAttempt(j.Id, j.Epoch), newest)
-		if problem := RunLimitProblem(j, newest, *c.RunLimitSeconds); problem != "" {
+		if problem := runLimitProblem(j, newest, *c.RunLimitSeconds); problem != "" {
 			return refuseJob(j, command.Result_ILLEGAL_PHASE, "%s", problem)
 		}
 	}
@@ -338,9 +338,9 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	return jobResult(after)
 }
 
-// RunLimitProblem returns why a job with its newest attempt cannot get a run limit, or "". A site keeps the limit of
+// runLimitProblem returns why a job with its newest attempt cannot get a run limit, or "". A site keeps the limit of
 // its lease, and so does its batch system. That includes a site that is silent and may come back.
-func RunLimitProblem(j *Job, newest *Attempt, seconds int64) string {
+func runLimitProblem(j *Job, newest *Attempt, seconds int64) string {
 	if isFinal(j) || !j.AttemptOpen && !CanResume(j, newest) || clampRunLimit(seconds, j) == j.RunLimitSeconds {
 		return ""
 	}

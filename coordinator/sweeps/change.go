@@ -24,7 +24,7 @@ import (
 func (s *Service) Retry(
 	ctx context.Context, p auth.Principal, name string, r userapi.RetrySweep,
 ) (*userapi.SweepChange, error) {
-	if err := cmp.Or(checkSettingFields(r.Settings), s.checkLimits(r.SweepLimits)); err != nil {
+	if err := cmp.Or(checkSettingFields(r.Settings), checkLimits(r.SweepLimits)); err != nil {
 		return nil, err
 	}
 	for _, field := range []string{setting.NotifyField, setting.DestroyField} {
@@ -125,7 +125,7 @@ func (s *Service) retry(
 func (s *Service) retryRowsAtSites(
 	sheet *Sheet, rows []int, isNewVersion bool, change *userapi.SweepChange,
 ) ([]int, error) {
-	atSites, _, err := s.rowsAwaitingStart(sheet.outline)
+	atSites, err := s.rowsAwaitingStart(sheet.outline)
 	if err != nil || len(atSites) == 0 {
 		return rows, err
 	}
@@ -308,9 +308,6 @@ func (s *Service) change(
 ) error {
 	record, err := s.find(ctx, p, name, a)
 	if err != nil {
-		return err
-	}
-	if err := s.checkPassBelowLevel13(record, body); err != nil {
 		return err
 	}
 

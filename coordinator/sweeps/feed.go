@@ -115,11 +115,7 @@ func problemOf(err error, lasted time.Duration) string {
 }
 
 func (f *feeder) step(ctx context.Context, r *state.Sweep) error {
-	passMustWait, err := f.holdBackBelowLevel13(ctx, r)
-	if err != nil {
-		return err
-	}
-	if r.Pass != nil && !passMustWait {
+	if r.Pass != nil {
 		if _, err := f.do(ctx, &command.PassSweep{Id: r.Id}); err != nil || r.Deleted || r.Aborting {
 			return err
 		}

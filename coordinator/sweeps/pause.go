@@ -1,7 +1,6 @@
 package sweeps
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,22 +10,18 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
-	"consort/shared/definition"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
 // Pause stops new rows from starting. Running rows continue. Rows that wait at sites are recalled.
 func (s *Service) Pause(ctx context.Context, p auth.Principal, name string) error {
-	if err := s.checkLevel(command.LevelThirdRelease, "pauses of sweeps"); err != nil {
-		return err
-	}
 	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Paused: new(true)})
 }
 
 // Resume ends a pause, or a stop after failures, and changes the limits. Rows that have failed stay failed.
 func (s *Service) Resume(ctx context.Context, p auth.Principal, name string, limits userapi.SweepLimits) error {
-	if err := cmp.Or(s.checkLevel(command.LevelThirdRelease, "pauses of sweeps"), s.checkLimits(limits)); err != nil {
+	if err := checkLimits(limits); err != nil {
 		return err
 	}
 	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Paused: new(false), Limits: limitsOf(limits)})
@@ -40,17 +35,14 @@ func (s *Service) changeLimits(ctx context.Context, p auth.Principal, r *state.S
 	return s.change(ctx, p, r.Id, auth.ChangeJob, &command.ChangeSweep{Limits: limitsOf(limits)})
 }
 
-func (s *Service) checkLimits(l userapi.SweepLimits) error {
-	if limitsOf(l) == nil {
-		return nil
-	}
+func checkLimits(l userapi.SweepLimits) error {
 	for _, n := range []*int{l.Parallel, l.MaxFailures} {
 		if n != nil && (*n < 0 || *n > state.MaxRows) {
 			return fmt.Errorf("%w: a limit on parallel rows or on failures must be 1 to %d, or 0 for no limit", command.ErrInvalid,
 				state.MaxRows)
 		}
 	}
-	return s.checkLevel(command.LevelThirdRelease, "limits of sweeps")
+	return nil
 }
 
 // limitsOf returns nil if no limit changes.
@@ -101,10 +93,7 @@ func (s *Service) recallNotes(r *state.Sweep) ([]string, error) {
 	var notes []string
 	for _, site := range slices.Sorted(maps.Keys(rowsAt)) {
 		format := "recalling %s from site %s; any row that has already started there will finish"
-		switch status := s.cfg.SiteStatus(site); {
-		case status.Level > 0 && status.Level < definition.LevelFourthRelease:
-			format = "%s at site %s will still run, because the site's consort-agent is too old to give jobs back"
-		case !status.Online:
+		if !s.cfg.SiteStatus(site).Online {
 			format = "%s at site %s may still run, because the site is offline and cannot give jobs back"
 		}
 		notes = append(notes, fmt.Sprintf(format, count(rowsAt[site], "row"), site))
@@ -112,9 +101,9 @@ func (s *Service) recallNotes(r *state.Sweep) ([]string, error) {
 	return notes, err
 }
 
-// rowsAwaitingStart returns the rows whose jobs have no reported start. Only their sites know whether the rows in
-// atSites have started. The other rows certainly have not.
-func (s *Service) rowsAwaitingStart(o *outline) (atSites, others []int, err error) {
+// rowsAwaitingStart returns the rows whose jobs may be at sites, and have no reported start. Only their sites know
+// whether they have started.
+func (s *Service) rowsAwaitingStart(o *outline) (atSites []int, err error) {
 	err = s.cfg.State.View(func(v *state.View) error {
 		for i, row := range o.stored {
 			if row.GetPhase() != string(uws.Queued) {
@@ -137,11 +126,9 @@ func (s *Service) rowsAwaitingStart(o *outline) (atSites, others []int, err erro
 			}
 			if isAtSite {
 				atSites = append(atSites, i)
-			} else {
-				others = append(others, i)
 			}
 		}
 		return nil
 	})
-	return atSites, others, err
+	return atSites, err
 }

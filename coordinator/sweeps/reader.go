@@ -36,7 +36,7 @@ type reader struct {
 	// resolveLink is jobs.Service.ResolveLink. Rows get their jobs later, when the caller's address is not known.
 	resolveLink func(*definition.Input, string) string
 	meter       *meter.Meter
-	keyPortal   string // see jobs.Service.KeyPortalOf
+	keyPortal   string // the portal that gives the keys in URLs, or ""
 
 	notes         []string
 	hasLostDigits bool

@@ -24,9 +24,8 @@ func (s *Service) do(ctx context.Context, body proto.Message) (*command.Result, 
 // pass applies the last changes of a sweep to all its jobs and files.
 func (s *Service) pass(ctx context.Context, id string) error {
 	for {
-		var r *state.Sweep
-		err := s.view(ctx, func(v *state.View) (err error) {
-			r, err = v.Sweep(id)
+		err := s.view(ctx, func(v *state.View) error {
+			_, err := v.Sweep(id)
 			return err
 		})
 		if errors.Is(err, state.ErrNotFound) { // the leader has finished its deletion
@@ -36,9 +35,6 @@ func (s *Service) pass(ctx context.Context, id string) error {
 			return err
 		}
 
-		if passMustWait, err := s.holdBackBelowLevel13(ctx, r); err != nil || passMustWait {
-			return err
-		}
 		if result, err := s.do(ctx, &command.PassSweep{Id: id}); err != nil || result.Done {
 			return err
 		}

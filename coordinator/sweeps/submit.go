@@ -39,7 +39,7 @@ func (s *Service) Submit(ctx context.Context, p auth.Principal, r userapi.Submit
 	if err := s.allowNew(p, r.Name); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkSettingFields(r.Settings), s.checkLimits(r.SweepLimits)); err != nil {
+	if err := cmp.Or(checkSettingFields(r.Settings), checkLimits(r.SweepLimits)); err != nil {
 		return nil, err
 	}
 	var err error
@@ -65,7 +65,7 @@ func (s *Service) allowNew(p auth.Principal, name string) error {
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
 		return fmt.Errorf("submit a sweep: %w", content.ErrDiskLow)
 	}
-	return cmp.Or(s.checkLevel(command.LevelSecondRelease, "sweeps"), s.checkNameIsUsable(p, name))
+	return s.checkNameIsUsable(p, name)
 }
 
 // checkNameIsUsable refuses the name of a sweep that p owns, but of a code for which its token cannot be used.
@@ -165,7 +165,7 @@ func (s *Service) newExpansion(ctx context.Context, p auth.Principal, old *Sheet
 	if e.meter = meter.From(ctx); repeats != nil {
 		maps.Copy(e.split.Links, repeats.plan.Split.Links)
 	}
-	e.keyPortal = s.cfg.Jobs.KeyPortalOf(p)
+	e.keyPortal = p.Portal
 	e.resolveLink = func(in *definition.Input, text string) string {
 		key := in.Name + "=" + text
 		resolved := cmp.Or(e.split.Links[key], s.cfg.Jobs.ResolveLink(ctx, p, in, text))
@@ -187,10 +187,7 @@ func (e *expansion) mergeRequest(ctx context.Context, r *userapi.SubmitSweep, by
 	if err != nil {
 		return nil, err
 	}
-	if asked.Split != nil || asked.Kept != nil {
-		err = e.service.checkLevel(command.LevelThirdRelease, "kept columns and rows from each:JOB/RESULT")
-	}
-	if err = cmp.Or(err, e.service.checkSplit(e.old, asked)); err != nil {
+	if err := e.service.checkSplit(e.old, asked); err != nil {
 		return nil, err
 	}
 

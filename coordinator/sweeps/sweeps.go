@@ -70,15 +70,6 @@ func (s *Service) view(ctx context.Context, fn func(*state.View) error) error {
 	return s.cfg.State.View(fn)
 }
 
-// checkLevel refuses a feature while older nodes could not apply its commands, or read its plans.
-func (s *Service) checkLevel(level uint32, features string) error {
-	if s.cfg.State.Level() < level {
-		return fmt.Errorf("%w: %s need feature level %d; an operator raises it with: consort cluster upgrade",
-			command.ErrInvalid, features, level)
-	}
-	return nil
-}
-
 // find returns a sweep with which p may do something.
 func (s *Service) find(ctx context.Context, p auth.Principal, name string, a auth.Action) (r *state.Sweep, err error) {
 	err = s.view(ctx, func(v *state.View) error {

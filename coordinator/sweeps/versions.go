@@ -195,7 +195,7 @@ func (s *Service) versionOfRetry(old *Sheet, version string) (*definitions.Publi
 				command.ErrInvalid, published.Record.Version, before.Name, name)
 		}
 	}
-	return published, s.checkLevel(command.LevelThirdRelease, "retries with another version")
+	return published, nil
 }
 
 // isDropped reports whether all rows have a value for a name that a version of the code does not know.

@@ -31,7 +31,6 @@ const (
 // State is the replicated state.
 type State interface {
 	View(func(*state.View) error) error
-	Level() uint32
 }
 
 // Config is the configuration of a Tester.
@@ -69,9 +68,6 @@ func (t *Tester) Run(ctx context.Context) {
 
 // round ends the runs whose jobs have ended, and starts those that are due.
 func (t *Tester) round(ctx context.Context) error {
-	if t.cfg.State.Level() < command.LevelSecondRelease {
-		return nil
-	}
 	records, err := t.records()
 	if err != nil || len(records) == 0 && !t.cfg.Sites.AnyRunsTests() {
 		return err

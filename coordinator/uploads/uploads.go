@@ -40,8 +40,6 @@ var (
 	ErrChecksum = errors.New("wrong checksum")
 	// ErrAway is returned if the node with the bytes of an upload does not answer.
 	ErrAway = errors.New("the coordinator that has the first part of this upload does not answer")
-	// ErrLevel is returned while the cluster has a feature level without resumable uploads.
-	ErrLevel = errors.New("resumable uploads need feature level 11; see consort cluster upgrade")
 )
 
 // MaxWait is how long a request waits for a file to become safe. It is less than the patience of usual proxies.
@@ -131,9 +129,6 @@ func (s *Service) Begin(ctx context.Context, p auth.Principal, key string, size 
 func (s *Service) checkNew(p auth.Principal, size int64, metadata string) error {
 	if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Cluster); err != nil {
 		return err
-	}
-	if s.cfg.State.Level() < command.LevelSecondRelease {
-		return ErrLevel
 	}
 	if size > s.cfg.MaxSize {
 		return fmt.Errorf("%w: the file has %d bytes; the limit is %s", command.ErrTooLarge, size, config.Size(s.cfg.MaxSize))

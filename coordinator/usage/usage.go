@@ -14,15 +14,10 @@ import (
 	"consort/shared/value"
 )
 
-// ErrLevel is returned in a cluster that keeps no sums yet.
-var ErrLevel = fmt.Errorf("%w: usage reports and budgets need feature level %d; see consort cluster upgrade",
-	command.ErrInvalid, command.LevelSecondRelease)
-
 // State is the replicated state.
 type State interface {
 	View(func(*state.View) error) error
 	Accounts() *state.Accounts
-	Level() uint32
 }
 
 // Service is safe for concurrent use.
@@ -37,9 +32,6 @@ type Service struct {
 func (s *Service) view(ctx context.Context, read func(*state.View) error) error {
 	if err := s.Log.WaitRead(ctx); err != nil {
 		return err
-	}
-	if s.State.Level() < command.LevelSecondRelease {
-		return ErrLevel
 	}
 	return s.State.View(read)
 }

@@ -114,7 +114,7 @@ groups:
         expr: |
           max by (job, kind, site, node) (consort_attention{
             kind!~"leader|node|disk|files-lost|files-away|files-unsafe|certificate|backup|mail",
-            kind!~"site-offline|site-disk|site-software|site-failing|site-blocked|site-agent|public-codes"
+            kind!~"site-offline|site-disk|site-software|site-failing|site-blocked|public-codes"
           }) > 0
         for: 1m
         labels: {severity: warning}

@@ -322,7 +322,7 @@ func (r Reference) NamesInput() bool {
 }
 
 // InputReference returns the reference to all files of an input of a job of d. It has InputPrefix only if the name
-// could be that of a result, because servers of the first release refuse the prefix.
+// could be that of a result.
 func (d *Definition) InputReference(job, input string) string {
 	if input == "result" || d.Output(input) != nil {
 		input = InputPrefix + input

@@ -16,9 +16,8 @@ output = [{ name = "a", main = true, file = "a" }]
 
 func TestCheckpointKeys(t *testing.T) {
 	d := withOutputs(t, "2", checkpointCode+"files = ['./restart/']\nsignal = 'sigusr1'")
-	if c := d.Checkpoint; c.Files[0] != "restart" || c.Signal != "USR1" || d.ShortestPart() != 10*time.Minute ||
-		d.Level() != LevelSecondRelease {
-		t.Errorf("got %+v of level %d, want restart, USR1 and 5 minutes", c, d.Level())
+	if c := d.Checkpoint; c.Files[0] != "restart" || c.Signal != "USR1" || d.ShortestPart() != 10*time.Minute {
+		t.Errorf("got %+v, want restart, USR1 and 5 minutes", c)
 	}
 
 	const files, signal = "files = ['s']\n", "signal = 'TERM'\n"

@@ -79,16 +79,6 @@ type Definition struct {
 
 	// FilePatterns are the entries of "files" that are folders or patterns.
 	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`
-	// NewSpellings is set if programs of level 1 cannot read the file, such as for "4G".
-	NewSpellings bool `toml:"-" json:"-"`
-	// HasValuesKey is set if an output has the key "values" or "value", which programs of level 1 refuse.
-	HasValuesKey bool `toml:"-" json:"-"`
-	// HasInputKeys is set if the file has plain options, or a key of examples.go. Programs of level 1 refuse them.
-	HasInputKeys bool `toml:"-" json:"-"`
-	// HasStayKey is set if an output has the key "stay", which programs of level 1 refuse.
-	HasStayKey bool `toml:"-" json:"-"`
-	// FirstSpelling is set by WithFirstSpelling.
-	FirstSpelling bool `toml:"-" json:"-"`
 	// Ignored are unknown tables that the first release accepted. A definition with them loads; authors must remove them.
 	Ignored config.Errors `toml:"-" json:"-"`
 }

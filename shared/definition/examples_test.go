@@ -22,13 +22,13 @@ func TestKeysOfInputs(t *testing.T) {
 		"edit = true, multiplicity = '*'":        ":6: input[0].edit: needs a single-file input",
 		"schema = 'a.yaml', unpack = true":       ":6: input[0].schema: must not be combined with unpack",
 	} {
-		b, err := FromFiles(map[string][]byte{
+		_, err := FromFiles(map[string][]byte{
 			MainFile: fmt.Appendf(nil, "format = 1\nname = 'a'\nversion = '1'\ntitle = 'A'\nfiles = ['a.yaml', 'a.fits']\n"+
 				"input = [{ name = 'i', %s }]\nrun.command = ['true']\noutput = [{ name = 'o', main = true, file = 'o' }]", keys),
 			"a.yaml": []byte("a: 1\n"), "a.fits": {0, 1},
 		})
-		if want == "" && (err != nil || b.Definition.Level() != LevelSecondRelease) {
-			t.Errorf("%s: got %v, want a definition of level %d", keys, err, LevelSecondRelease)
+		if want == "" && err != nil {
+			t.Errorf("%s: got %v, want a definition", keys, err)
 		} else if want != "" && !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", keys, err, want)
 		}
@@ -47,11 +47,8 @@ func TestPlainOptions(t *testing.T) {
 		{ name = "x", type = "double", options = [0.1, 2] }]`)
 	got := append(d.Parameters[0].Options, d.Parameters[1].Options...)
 	want := []Option{{"g", ""}, {"r", "red"}, {"0.1", ""}, {"2", ""}}
-	if !slices.Equal(got, want) || d.Level() != LevelSecondRelease {
-		t.Errorf("got %v and level %d, want %v and %d", got, d.Level(), want, LevelSecondRelease)
-	}
-	if d := inFormat1(`parameter = [{ name = "band", options = [{ Value = "g" }] }]`); d.Level() != LevelFirstRelease {
-		t.Error("options with tables need no newer agent")
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 	for options, want := range map[string]string{
 		`["g", 1]`:                     ":5: parameter[0].options[1]: must be a value of type string, in quotes",
@@ -85,9 +82,6 @@ func TestRaisingResources(t *testing.T) {
 		r, problems := d.Resources(more)
 		if len(problems) != c.refused {
 			t.Errorf("%+v: got %v", c, problems)
-		}
-		if c.refused == 0 && d.Level() != LevelSecondRelease {
-			t.Errorf("%+v: got level %d, whose agents refuse more than the default", c, d.Level())
 		}
 		if c.refused == 0 && (r.Cores != 16 || r.MemoryBytes != int64(64*config.GiB)) {
 			t.Errorf("%+v: got %+v, want what was asked for", c, r)

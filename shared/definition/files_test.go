@@ -37,19 +37,18 @@ func TestFoldersAndPatternsInFiles(t *testing.T) {
 	const cache, link = `"lib/__pycache__" (cache)`, `"linked/l.py" (not a regular file; symbolic links are not followed)`
 	for _, c := range []struct {
 		entries, want, leftOut string
-		level                  int
 	}{
-		{`'a[1].txt', '.env'`, "a[1].txt .env", "", LevelFirstRelease},
-		{`'a[0-9].txt', '{a,b}.*'`, "a1.txt {a,b}.c", "", LevelSecondRelease},
-		{`'*.py'`, "a.py lib.py", "", LevelSecondRelease},
-		{`'lib'`, "lib/b.py lib/sub/c.py lib/sub/d.dat", cache, LevelSecondRelease},
-		{`'lib/sub/', 'lib/sub/c.py', 'lib/s*'`, "lib/sub/d.dat lib/sub/c.py", "", LevelSecondRelease},
-		{`'lib/*/'`, "lib/sub/c.py lib/sub/d.dat", cache, LevelSecondRelease},
-		{`'lib/**/*.dat'`, "lib/sub/d.dat", cache, LevelSecondRelease},
-		{`'**/*.py'`, "a.py lib.py lib/b.py lib/sub/c.py", `".git" (hidden), ` + cache + ", " + link, LevelSecondRelease},
-		{`'z[1]'`, "z[1]/0/0", `"z[1]/.zarray" (hidden), "z[1]/0/.zattrs" (hidden)`, LevelSecondRelease},
-		{`'z[1]', 'z*/**/.z*'`, "z[1]/0/0 z[1]/.zarray z[1]/0/.zattrs", "", LevelSecondRelease},
-		{`'.*'`, ".env", `".git" (its path must not be in .git)`, LevelSecondRelease},
+		{`'a[1].txt', '.env'`, "a[1].txt .env", ""},
+		{`'a[0-9].txt', '{a,b}.*'`, "a1.txt {a,b}.c", ""},
+		{`'*.py'`, "a.py lib.py", ""},
+		{`'lib'`, "lib/b.py lib/sub/c.py lib/sub/d.dat", cache},
+		{`'lib/sub/', 'lib/sub/c.py', 'lib/s*'`, "lib/sub/d.dat lib/sub/c.py", ""},
+		{`'lib/*/'`, "lib/sub/c.py lib/sub/d.dat", cache},
+		{`'lib/**/*.dat'`, "lib/sub/d.dat", cache},
+		{`'**/*.py'`, "a.py lib.py lib/b.py lib/sub/c.py", `".git" (hidden), ` + cache + ", " + link},
+		{`'z[1]'`, "z[1]/0/0", `"z[1]/.zarray" (hidden), "z[1]/0/.zattrs" (hidden)`},
+		{`'z[1]', 'z*/**/.z*'`, "z[1]/0/0 z[1]/.zarray z[1]/0/.zattrs", ""},
+		{`'.*'`, ".env", `".git" (its path must not be in .git)`},
 	} {
 		b, err := Load(untidyFolder(c.entries), "x")
 		if err != nil {
@@ -58,9 +57,9 @@ func TestFoldersAndPatternsInFiles(t *testing.T) {
 		}
 		d, want := b.Definition, strings.Fields(c.want)
 		leftOut := strings.TrimPrefix(strings.Join(b.Warnings, ""), "files: left out: ")
-		if !slices.Equal(d.Files, want) || len(b.Files) != len(want)+1 || leftOut != c.leftOut || d.Level() != c.level {
-			t.Errorf("%s: got %q without %s at level %d, want %q without %s at level %d",
-				c.entries, d.Files, leftOut, d.Level(), want, c.leftOut, c.level)
+		if !slices.Equal(d.Files, want) || len(b.Files) != len(want)+1 || leftOut != c.leftOut {
+			t.Errorf("%s: got %q without %s, want %q without %s",
+				c.entries, d.Files, leftOut, want, c.leftOut)
 		}
 		wantSameFromMemory(t, b, untidyFolder(c.entries))
 	}
@@ -82,9 +81,9 @@ func wantSameFromMemory(t *testing.T, b *Bundle, folder fstest.MapFS) {
 		t.Fatalf("%q in memory: %v, %v, %v", b.Definition.Files, err1, err2, err3)
 	}
 	for _, d := range []*Definition{sent.Definition, chosen.Definition, stored} {
-		if !slices.Equal(d.Files, b.Definition.Files) || d.Level() != b.Definition.Level() || chosen.Digest != b.Digest {
-			t.Errorf("in memory: got %q at level %d, want %q with the same level and digest",
-				d.Files, d.Level(), b.Definition.Files)
+		if !slices.Equal(d.Files, b.Definition.Files) || chosen.Digest != b.Digest {
+			t.Errorf("in memory: got %q, want %q with the same digest",
+				d.Files, b.Definition.Files)
 		}
 	}
 }

@@ -39,9 +39,7 @@ func TestKeysForImportedCodes(t *testing.T) {
 			"output = [{ name = 'o', main = true, name_from = 'p', multiplicity = '*' }]",
 		"run.command = ['echo', '{job.id}']",
 	} {
-		if level := mustHaveKeys(t, keys).Level(); level != LevelSecondRelease {
-			t.Errorf("%s: level %d, want %d", keys, level, LevelSecondRelease)
-		}
+		mustHaveKeys(t, keys)
 		if _, err := withKeys(1, keys); err == nil {
 			t.Errorf("%s: accepted in format 1", keys)
 		}

@@ -78,25 +78,6 @@ func TestTypeOfAResult(t *testing.T) {
 
 // TestLevels fails for a new key until somebody has decided which agents can run it.
 func TestLevels(t *testing.T) {
-	const one = "output = [{ name = 'a', main = true, file = 'a' }]\n"
-	for keys, want := range map[string]int{
-		one: LevelFirstRelease,
-		one + "input = [{ name = 'i', writable = true }]":         LevelSecondRelease,
-		"output = [{ name = 'a', main = true, file = '**/a.x' }]": LevelSecondRelease,
-	} {
-		if got, second := withOutputs(t, "1", keys).Level(), withOutputs(t, "2", keys).Level(); got != want || second < 2 {
-			t.Errorf("%s: got level %d, and %d in format 2; want %d", keys, got, second, want)
-		}
-	}
-
-	if got := withOutputs(t, "1", one+"retry.more_memory = false").Level(); got != LevelSecondRelease {
-		t.Errorf("retry.more_memory: got level %d, want %d", got, LevelSecondRelease)
-	}
-
-	if got := withOutputs(t, "1", one+"run.pack = false").Level(); got != LevelThirdRelease {
-		t.Errorf("run.pack: got level %d, want %d", got, LevelThirdRelease)
-	}
-
 	keys := 0
 	for _, table := range []any{
 		Definition{}, Licence{}, Person{}, ConfigFile{}, Software{}, Retry{}, Parameter{}, Input{}, Run{}, Exit{}, Output{},

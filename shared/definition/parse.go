@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"consort/shared/config"
-	"consort/shared/usertext"
 )
 
 // MainFile is the name of the TOML file in a definition's folder.
@@ -87,7 +86,7 @@ func parse(file string, text []byte, files fileSource, isNew bool) (*Definition,
 			return nil, nil, err
 		}
 	}
-	l.where, l.newSpellings = parsed.Positions, usertext.Mark(text) != ""
+	l.where = parsed.Positions
 	for _, e := range l.where.LaTeX(file) {
 		l.warnings = append(l.warnings, e.Key+": "+e.Problem)
 	}
@@ -115,9 +114,6 @@ type lint struct {
 	fileEntries []int // for each of Definition.Files, the index of its entry in "files"
 	leftOut     []leftOutFile
 	warnings    []string // about the content of files
-
-	newSpellings bool // see Definition.NewSpellings
-	inputKeys    bool // see Definition.HasInputKeys
 }
 
 // add records a problem of the key at path, such as "parameter[2].unit".
@@ -154,11 +150,7 @@ func (l *lint) convert(doc *document) *Definition {
 		in := newInput(&doc.Input[i])
 		in.S3IsID = d.Format < 2 && in.Takes(FromID)
 		d.Inputs = append(d.Inputs, in)
-		for _, key := range []string{"example", "edit", "schema"} {
-			l.inputKeys = l.inputKeys || l.where.Has(fmt.Sprintf("input[%d].%s", i, key))
-		}
 	}
-	d.HasInputKeys = l.inputKeys
 	d.Run = doc.Run.Run
 	d.Run.Command = l.convertCommand(doc.Run.Command)
 	if d.Run.Exit.OK == nil {
@@ -377,8 +369,6 @@ func (l *lint) addOption(path string, p *Parameter, v any) {
 			return
 		}
 		path += ".value"
-	} else {
-		l.inputKeys = true
 	}
 
 	var err error
@@ -462,7 +452,6 @@ func (l *lint) scalarText(path string, t Type, v any) (string, error) {
 		}
 	case float64:
 		if written, ok := l.where.Text(path); ok && t.Numeric() { // v has only 17 digits
-			l.newSpellings = l.newSpellings || !t.isReal()
 			return strings.ReplaceAll(written, "_", ""), nil
 		}
 	}

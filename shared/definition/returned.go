@@ -3,6 +3,7 @@ package definition
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -56,13 +57,16 @@ func (d *Definition) describedValue(name string) (ReturnedValue, bool) {
 	return ReturnedValue{}, false
 }
 
+// ReturnsValues reports whether an output has returned values.
+func (d *Definition) ReturnsValues() bool {
+	return slices.ContainsFunc(d.Outputs, func(o Output) bool { return o.Values || o.Described != nil })
+}
+
 // checkReturned checks the outputs with values.
 func (l *lint) checkReturned(d *Definition) {
 	seen := map[string]bool{}
 	for i, o := range d.Outputs {
 		path := fmt.Sprintf("output[%d]", i)
-		d.HasValuesKey = d.HasValuesKey || o.Values || o.Described != nil || l.where.Has(path+".values")
-		d.HasStayKey = d.HasStayKey || o.Stay || l.where.Has(path+".stay")
 		switch {
 		case o.Values && o.Stay:
 			l.add(path+".stay", "cannot be used with values = true, because the coordinators need the file to "+

@@ -21,20 +21,10 @@ value = [{ name = "p", unit = "d", ucd = "time.period", description = "Period" }
 	}
 }
 
-func TestLevelOfReturnedValues(t *testing.T) {
-	for keys, want := range map[string]int{
-		"": LevelFirstRelease, "values = true": LevelSecondRelease, "values = false": LevelSecondRelease,
-	} {
-		if got := withOutputs(t, "1", fitOutput+keys).Level(); got != want {
-			t.Errorf("with %q: got level %d, want %d", keys, got, want)
-		}
-	}
-}
-
-func TestLevelOfOutputsThatStay(t *testing.T) {
-	for _, key := range []string{"stay = true", "stay = false"} {
-		if got := withOutputs(t, "1", fitOutput+key).Level(); got != LevelSecondRelease {
-			t.Errorf("with %q: got level %d, want %d", key, got, LevelSecondRelease)
+func TestReturnsValues(t *testing.T) {
+	for keys, want := range map[string]bool{"": false, "values = true": true, "values = false": false} {
+		if got := withOutputs(t, "1", fitOutput+keys).ReturnsValues(); got != want {
+			t.Errorf("with %q: the code returns values: %t, want %t", keys, got, want)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package definition
 
 import (
 	"errors"
-	"slices"
 	"strings"
 )
 
@@ -52,18 +51,4 @@ func (l *lint) checkScriptVariables(d *Definition) {
 			l.add("script.secrets", "%q %v", clip(d.SecretVariable(name)), err)
 		}
 	}
-}
-
-// hasNewScriptVariables reports whether a script sets variables in a way that needs LevelFourthRelease.
-func (d *Definition) hasNewScriptVariables() bool {
-	if d.Script == nil {
-		return false
-	}
-	for _, value := range d.Run.Environment {
-		parts, _ := parseParts(value) // the definition is valid
-		if slices.ContainsFunc(parts, func(p part) bool { return p.kind == paramRef }) {
-			return true
-		}
-	}
-	return len(d.Script.PythonPath) > 0 || len(d.Script.Secrets) > 0
 }

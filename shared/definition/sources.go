@@ -42,12 +42,3 @@ func (in *Input) ParseReference(text string) Reference {
 }
 
 func isS3(text string) bool { return strings.HasPrefix(strings.ToLower(usertext.Trim(text)), s3Scheme) }
-
-// namesS3 reports whether a default or a test gives an input an s3:// address.
-func (d *Definition) namesS3() bool {
-	return slices.ContainsFunc(d.Inputs, func(in Input) bool {
-		isAddress := func(text string) bool { return isS3(text) && in.ParseReference(text).Kind == FromURL }
-		return isAddress(in.Default) ||
-			slices.ContainsFunc(d.Tests, func(t Test) bool { return slices.ContainsFunc(t.Values[in.Name], isAddress) })
-	})
-}

@@ -42,9 +42,9 @@ func TestOnlyExplicitFalseCutsTheNetwork(t *testing.T) {
 		}
 		d := bundle.Definition
 		warned := slices.ContainsFunc(d.formatWarnings(), func(w string) bool { return strings.Contains(w, "network") })
-		if d.CutsNetwork() != c.cuts || c.cuts && d.Level() != LevelSecondRelease || warned != c.warned {
-			t.Errorf("format %d with %q: cuts %t, level %d, warned %t; want cuts %t with its level, warned %t",
-				c.format, c.resources, d.CutsNetwork(), d.Level(), warned, c.cuts, c.warned)
+		if d.CutsNetwork() != c.cuts || warned != c.warned {
+			t.Errorf("format %d with %q: cuts %t, warned %t; want cuts %t, warned %t",
+				c.format, c.resources, d.CutsNetwork(), warned, c.cuts, c.warned)
 		}
 	}
 }
@@ -56,9 +56,8 @@ func TestS3StaysAnIdentifier(t *testing.T) {
 	} {
 		for _, in := range inputs {
 			in.Default = " S3://bucket/key"
-			got, level := in.ParseReference(in.Default).Kind, (&Definition{Inputs: []Input{in}}).Level()
-			if got != want || (level == LevelSecondRelease) != (want == FromURL || in.AsText) {
-				t.Errorf("from %v, as text %v: got a %s at level %d, want a %s", in.From, in.AsText, got, level, want)
+			if got := in.ParseReference(in.Default).Kind; got != want {
+				t.Errorf("from %v, as text %v: got a %s, want a %s", in.From, in.AsText, got, want)
 			}
 		}
 	}

@@ -30,8 +30,8 @@ inputs.curve = ["data/lc.csv", "https://archive.example/b.csv"]`)
 		Name: "test-1", Duration: d.Duration.Default, Files: []TestFile{{"curve", "data/lc.csv"}},
 		Values: map[string][]string{"n": {"0.12345678901234567890"}, "at": {"1 2.5"}, "curve": {"https://archive.example/b.csv"}},
 	}}
-	if !reflect.DeepEqual(d.Tests, want) || d.Level() != LevelSecondRelease {
-		t.Errorf("got %+v of level %d, want %+v of level %d", d.Tests, d.Level(), want, LevelSecondRelease)
+	if !reflect.DeepEqual(d.Tests, want) {
+		t.Errorf("got %+v, want %+v", d.Tests, want)
 	}
 }
 

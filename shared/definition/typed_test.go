@@ -60,71 +60,70 @@ func checkOne(d *Definition, name, text string) (Values, string) {
 }
 
 // typedValues has what is stored for a text. After "!" is a part of the refusal. After "?" is one of a refusal that is
-// only a warning in format 1. newer is set if an agent of the first release would change or refuse the value.
+// only a warning in format 1.
 var typedValues = []struct {
 	name, text, want string
-	newer            bool
 }{
-	{"f", "59000.123456", "59000.123456", true},
-	{"f", "0.1", "0.1", false},
-	{"f", "1e39", "!fits into 32 bits", false},
-	{"x", "2460000.5", "2460000.5", true},
-	{"x", "0.00001", "1e-05", true}, // text in YAML
-	{"x", "3.5e-12", "3.5e-12", false},
-	{"x", "−5.4", "-5.4", false},
-	{"x", "1D-3", "0.001", false},
-	{"x", "1.5 deg", "1.5", false},
-	{"x", "1.5°", "1.5", false},
-	{"x", "12.°5", "12.5", false},
-	{"x", "12°.5", "12.5", false},
-	{"range", "0.3–30", "0.3 30", false},
-	{"x", "1.5 rad", `!in deg, not in "rad"`, false},
-	{"x", "1,5", "!point instead of a comma", false},
-	{"x", "-05:23:28", "!decimal degrees", false},
-	{"x", "inf", "!finite", false},
-	{"part", "0.12345679", "0.123456789", true}, // the limit as the first release showed it
-	{"part", "0.1235", "!at most 0.123456789", false},
-	{"size", "1e+06", "1000000", true},
-	{"size", "0.10", "0.1", false},
-	{"n", "1e6", "1000000", false},
-	{"n", "1.5", "!whole number", false},
-	{"flag", "yes", "true", false},
-	{"flag", "off", "false", false},
-	{"band", "V ", "V", false},
-	{"band", " ", " ", false},
-	{"name", " PSR J0437−4715\u00a0", "PSR J0437-4715", false},
-	{"text", " −5 ", " −5 ", false},
-	{"link", " https://example.org/M 31 ", "https://example.org/M%2031", false},
-	{"ra", "05\u00a035\u00a017.3", "05:35:17.3", false},
-	{"ra", "25:99:99", "?below 60", false},
-	{"ra", "banana", "?such as 05:35:17.3", false},
-	{"dec", "-05:23:28", "-05:23:28", true},
-	{"dec", "−05:23:28", "-05:23:28", true},
-	{"dec", "+05:23:28", "+05:23:28", false},
-	{"start", "31/01/2026", "?2026-01-31T12:00:00", false},
-	{"start", "61071.5", "?2026-01-31T12:00:00", false},
-	{"start", "2026-02-30", "?valid date", false},
-	{"start", "2026-01-31 12:00:00+01:00", "2026-01-31T11:00:00", false},
-	{"id", "42", "?UUID", false},
-	{"pos", "22.01 183.63", "?latitude from -90 to 90", false},
-	{"pos", "-1 0", "?longitude from 0 to 360", false},
-	{"pos", "83.63, 22.01", "83.63 22.01", false},
-	{"pos", "(83.63°,−22.01°)", "83.63 -22.01", false},
-	{"pos", "83.63 22.01 deg", "83.63 22.01", false},
-	{"pos", "83,63 22,01", "!decimal points, with spaces between", false},
-	{"pos", "05:35:17.3 -05:23:28", "!decimal degrees", false},
-	{"pixel", "1024 2048", "1024 2048", false},
-	{"cone", "10 20 0.5", "10 20 0.5", false},
-	{"cone", "10 20 0", "?radius", false},
-	{"area", "1 1 2 2", "?three pairs", false},
-	{"area", "1 1 2 2 3 91", "?latitude", false},
-	{"range", "1 +Inf", "1 +Inf", true},
-	{"range", "[-inf, 2]", "-Inf 2", true},
-	{"range", "2 1", "?lower limit first", false},
-	{"list", "1,2,3", "1 2 3", false},
-	{"list", "1.5×10⁻³; 2", "0.0015 2", false},
-	{"list", "1,,3", "!between two separators", false},
-	{"list", "1,5", "!decimal points, with spaces between", false},
+	{"f", "59000.123456", "59000.123456"},
+	{"f", "0.1", "0.1"},
+	{"f", "1e39", "!fits into 32 bits"},
+	{"x", "2460000.5", "2460000.5"},
+	{"x", "0.00001", "1e-05"},
+	{"x", "3.5e-12", "3.5e-12"},
+	{"x", "−5.4", "-5.4"},
+	{"x", "1D-3", "0.001"},
+	{"x", "1.5 deg", "1.5"},
+	{"x", "1.5°", "1.5"},
+	{"x", "12.°5", "12.5"},
+	{"x", "12°.5", "12.5"},
+	{"range", "0.3–30", "0.3 30"},
+	{"x", "1.5 rad", `!in deg, not in "rad"`},
+	{"x", "1,5", "!point instead of a comma"},
+	{"x", "-05:23:28", "!decimal degrees"},
+	{"x", "inf", "!finite"},
+	{"part", "0.12345679", "0.123456789"}, // the limit as the first release showed it
+	{"part", "0.1235", "!at most 0.123456789"},
+	{"size", "1e+06", "1000000"},
+	{"size", "0.10", "0.1"},
+	{"n", "1e6", "1000000"},
+	{"n", "1.5", "!whole number"},
+	{"flag", "yes", "true"},
+	{"flag", "off", "false"},
+	{"band", "V ", "V"},
+	{"band", " ", " "},
+	{"name", " PSR J0437−4715\u00a0", "PSR J0437-4715"},
+	{"text", " −5 ", " −5 "},
+	{"link", " https://example.org/M 31 ", "https://example.org/M%2031"},
+	{"ra", "05\u00a035\u00a017.3", "05:35:17.3"},
+	{"ra", "25:99:99", "?below 60"},
+	{"ra", "banana", "?such as 05:35:17.3"},
+	{"dec", "-05:23:28", "-05:23:28"},
+	{"dec", "−05:23:28", "-05:23:28"},
+	{"dec", "+05:23:28", "+05:23:28"},
+	{"start", "31/01/2026", "?2026-01-31T12:00:00"},
+	{"start", "61071.5", "?2026-01-31T12:00:00"},
+	{"start", "2026-02-30", "?valid date"},
+	{"start", "2026-01-31 12:00:00+01:00", "2026-01-31T11:00:00"},
+	{"id", "42", "?UUID"},
+	{"pos", "22.01 183.63", "?latitude from -90 to 90"},
+	{"pos", "-1 0", "?longitude from 0 to 360"},
+	{"pos", "83.63, 22.01", "83.63 22.01"},
+	{"pos", "(83.63°,−22.01°)", "83.63 -22.01"},
+	{"pos", "83.63 22.01 deg", "83.63 22.01"},
+	{"pos", "83,63 22,01", "!decimal points, with spaces between"},
+	{"pos", "05:35:17.3 -05:23:28", "!decimal degrees"},
+	{"pixel", "1024 2048", "1024 2048"},
+	{"cone", "10 20 0.5", "10 20 0.5"},
+	{"cone", "10 20 0", "?radius"},
+	{"area", "1 1 2 2", "?three pairs"},
+	{"area", "1 1 2 2 3 91", "?latitude"},
+	{"range", "1 +Inf", "1 +Inf"},
+	{"range", "[-inf, 2]", "-Inf 2"},
+	{"range", "2 1", "?lower limit first"},
+	{"list", "1,2,3", "1 2 3"},
+	{"list", "1.5×10⁻³; 2", "0.0015 2"},
+	{"list", "1,,3", "!between two separators"},
+	{"list", "1,5", "!decimal points, with spaces between"},
 }
 
 func TestTypedValues(t *testing.T) {
@@ -145,9 +144,6 @@ func TestTypedValues(t *testing.T) {
 			case got != c.want || len(doubts) > 0:
 				t.Errorf("format %d, %s=%q: got %q, %v; want %q", format, c.name, c.text, got, doubts, c.want)
 			}
-			if newer := d.ValuesLevel(values) == LevelSecondRelease; newer != c.newer {
-				t.Errorf("%s=%q: needs a newer agent: %v, want %v", c.name, c.text, newer, c.newer)
-			}
 			if _, err := d.Argv(ArgvContext{Values: values}); err != nil && got[0] != '!' {
 				t.Errorf("%s=%q: want an argument, got %v", c.name, c.text, err)
 			}
@@ -167,8 +163,8 @@ func TestFormat1KeepsWhatCodesGot(t *testing.T) {
 	} {
 		values, got := checkOne(old, c.name, c.text)
 		warns := len(old.Doubts(values)) > 0
-		if got != c.first || old.ValuesLevel(values) != LevelFirstRelease || warns != (old.Parameter(c.name).XType != "") {
-			t.Errorf("format 1, %q: got %q, %v; want %q for every agent, and a warning for an xtype", c.text, got, warns, c.first)
+		if got != c.first || warns != (old.Parameter(c.name).XType != "") {
+			t.Errorf("format 1, %q: got %q, %v; want %q, and a warning for an xtype", c.text, got, warns, c.first)
 		}
 		if _, got := checkOne(now, c.name, c.text); got != c.standard {
 			t.Errorf("format 2, %q: got %q, want %q", c.text, got, c.standard)
@@ -256,16 +252,15 @@ default = 59000.123456
 `))
 	old := d.WithFirstSpelling()
 	for _, c := range []struct {
-		d     *Definition
-		want  string
-		level int
+		d    *Definition
+		want string
 	}{
-		{d, "map[jd:[2460000.123456789012] mjd:[59000.123456]] 3000000", LevelSecondRelease},
-		{old, "map[jd:[2.460000123456789e+06] mjd:[59000.125]] 3e+06", LevelFirstRelease},
+		{d, "map[jd:[2460000.123456789012] mjd:[59000.123456]] 3000000"},
+		{old, "map[jd:[2.460000123456789e+06] mjd:[59000.125]] 3e+06"},
 	} {
 		values, _ := c.d.Check(nil, true)
-		if got := fmt.Sprint(values.Map(), " ", c.d.Parameters[0].Max); got != c.want || c.d.ValuesLevel(values) != c.level {
-			t.Errorf("got %s and level %d, want %s and %d", got, c.d.ValuesLevel(values), c.want, c.level)
+		if got := fmt.Sprint(values.Map(), " ", c.d.Parameters[0].Max); got != c.want {
+			t.Errorf("got %s, want %s", got, c.want)
 		}
 	}
 	if _, got := checkOne(old, "jd", "2460000.123456789"); got != old.Parameters[0].Default[0] {
@@ -279,9 +274,6 @@ parameter = [{ name = "e", type = "double", arraysize = "2", split = true, defau
 	values, _ := d.Check(nil, true)
 	if argv, err := d.Argv(ArgvContext{Values: values}); fmt.Sprintf("%q", argv) != `["x" "--energy" "-0.3" "30"]` {
 		t.Errorf("got %q, %v; want an argument for each number", argv, err)
-	}
-	if d.Level() != LevelSecondRelease {
-		t.Errorf("got level %d, want %d", d.Level(), LevelSecondRelease)
 	}
 }
 

@@ -65,7 +65,6 @@ func (l *lint) checkDefinition(d *Definition) {
 	l.checkOutputs(d)
 	l.checkCheckpoint(d)
 	l.checkPathConflicts(d)
-	l.checkSpellings(d)
 	l.checkOpus(d)
 	l.checkScript(d)
 	l.checkReproduction(d)

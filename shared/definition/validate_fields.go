@@ -136,7 +136,6 @@ func (l *lint) checkValue(key string, p *Parameter, format int, written string) 
 	if doubt := p.doubt(v); doubt != nil {
 		l.warnings = append(l.warnings, fmt.Sprintf("%s: %q %v", key, clip(v), doubt))
 	}
-	l.noteSpelling(p, written, v)
 	return v, nil
 }
 

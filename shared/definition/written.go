@@ -90,13 +90,10 @@ func (d *Definition) HasInputInWorkFolder() bool {
 	return slices.ContainsFunc(d.Inputs, func(in Input) bool { return in.InWorkFolder() })
 }
 
-// InputLevel returns the lowest level of an agent that keeps a file with this name away from the outputs.
-func (d *Definition) InputLevel(input, fileName string, values Values) int {
+// MayTakeOutputPath reports whether a file of an input would be at the path of an output if it kept its name.
+func (d *Definition) MayTakeOutputPath(input, fileName string, values Values) bool {
 	in, name := d.Input(input), path.Base(cmp.Or(fileName, input))
-	if in != nil && in.InWorkFolder() && d.mayPassPath(in) && d.writtenFor(in, values).Blocks(name, "2-"+name) {
-		return LevelThirdRelease
-	}
-	return LevelFirstRelease
+	return in != nil && in.InWorkFolder() && d.mayPassPath(in) && d.writtenFor(in, values).Blocks(name, "2-"+name)
 }
 
 // mayPassPath reports whether a code may learn the path of an input, as far as that shows without its files.

@@ -63,10 +63,10 @@ func TestImport(t *testing.T) {
 	sigma := d.Parameter("sigma")
 	got := []any{d.Name, d.Version, d.Aliases, d.Subtype, d.People[0].Email, sigma.Default, string(sigma.Max), sigma.Unit,
 		sigma.Group, d.Parameter("bins").Group, d.Parameter("method").Options[1].Value, d.Parameter("note").Default,
-		d.Input("frames").ContentType, d.Main().NameFrom, d.Input("flat").URLOf("f 1"), d.Level()}
+		d.Input("frames").ContentType, d.Main().NameFrom, d.Input("flat").URLOf("f 1")}
 	want := []any{"stack-frames", "2.1", []string{"Stack_Frames"}, "stacking", "ada@obs.example", []string{"2.5"}, "9", "mag",
 		"required", "advanced", "median", []string{""},
-		[]string{"image/fits", "text/plain"}, "stack", "https://archive.example/get?id=f%201", definition.LevelSecondRelease}
+		[]string{"image/fits", "text/plain"}, "stack", "https://archive.example/get?id=f%201"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -8,26 +8,21 @@ const (
 	DefinitionPath = "/sites/v1/definitions" // GET …/NAME or …/NAME@VERSION -> DefinitionFiles
 )
 
-// ListQuery, with the value "true", asks DefinitionPath for the list of the files in place of their content. Each is at
-// …/NAME@VERSION/files/SHA256. Coordinators of the first release ignore it.
-const ListQuery = "list"
-
 // Self is what the coordinators know about the site that asks. The answer shows that they accept the site's key.
 type Self struct {
 	Site string    `json:"site"`
 	Time time.Time `json:"time"`
-	SFTP []SFTP    `json:"sftp,omitempty"` // as in PollResponse; older coordinators send none
+	SFTP []SFTP    `json:"sftp,omitempty"` // as in PollResponse
 }
 
-// DefinitionFiles is a published definition with the content of its files, for an administrator who decides whether to
-// allow it. The agent computes the digest from the files.
+// DefinitionFiles lists the files of a published definition, for an administrator who decides whether to allow it. Each
+// is at DefinitionPath/NAME@VERSION/files/SHA256. The agent computes the digest from the files.
 type DefinitionFiles struct {
-	Name    string            `json:"name"`
-	Version string            `json:"version"`
-	Files   map[string][]byte `json:"files"`          // by path
-	List    []File            `json:"list,omitempty"` // in place of Files; see ListQuery
+	Name    string `json:"name"`
+	Version string `json:"version"`
+	List    []File `json:"list,omitempty"`
 
-	Versions []DefinitionVersion `json:"versions,omitempty"` // with List: all that the site may read, the newest first
+	Versions []DefinitionVersion `json:"versions,omitempty"` // all that the site may read, the newest first
 }
 
 // DefinitionVersion helps to find the versions that a policy allows. The agent does not trust it.

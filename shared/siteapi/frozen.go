@@ -1,6 +1,6 @@
 package siteapi
 
-// This file lists the frozen texts: the words by which released coordinators, agents and clients decide. They never
+// This file lists the frozen texts: the words by which stored records and the current release are understood. They never
 // change, and must not appear at the same place in messages that mean something else. The rest of each message can be
 // reworded. TestFrozenTexts pins the words.
 //

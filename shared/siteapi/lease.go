@@ -60,7 +60,7 @@ type Lease struct {
 	Deferred bool      `json:"deferred,omitempty"`
 	ForSlurm *ForSlurm `json:"forSlurm,omitempty"`
 
-	// TakesFiles is set for scripts and at personal sites, if the coordinators store Facts.Files.
+	// TakesFiles is set for scripts and at personal sites. Without it, an agent of protocol 3 sends no home directory.
 	TakesFiles bool `json:"takesFiles,omitempty"`
 
 	// DirectoryRanks orders the directories of a script by age; see script.Folder.Ranks. It is not signed.

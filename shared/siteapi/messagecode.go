@@ -28,7 +28,7 @@ const (
 	NoteRemoved  = "removed"   // names the first files that a script has removed; AttemptFiles.Removed has all
 )
 
-// wording is how released programs, which know no codes, write and recognise the messages that have a code.
+// wording is how to recognise a message that was stored or sent without its code.
 type wording struct{ code, start, contains string }
 
 // wordings are searched in their order. Old logs are replayed with them, so what they match must never change.
@@ -58,7 +58,7 @@ func (w wording) matches(text string) bool {
 	return strings.HasPrefix(text, w.start) && strings.Contains(text, w.contains)
 }
 
-// codeOf derives the code from a text of a released program or a stored record. It returns "" for other texts.
+// codeOf derives the code from a text that has none. It returns "" for other texts.
 func (all wordings) codeOf(text string) string {
 	for _, w := range all {
 		if w.matches(text) {
@@ -68,7 +68,7 @@ func (all wordings) codeOf(text string) string {
 	return ""
 }
 
-// find returns the wording of a code. An unknown code has the zero wording, which matches every text.
+// find returns the wording of a code. An unknown code has the zero wording.
 func (all wordings) find(code string) wording {
 	for _, w := range all {
 		if w.code == code {
@@ -76,19 +76,6 @@ func (all wordings) find(code string) wording {
 		}
 	}
 	return wording{}
-}
-
-// addTo puts the frozen words before a text that lacks them.
-func (w wording) addTo(text string) string {
-	if w.matches(text) {
-		return text
-	}
-
-	words := w.start + w.contains
-	if !strings.HasSuffix(words, " ") {
-		words += ": "
-	}
-	return words + text
 }
 
 // KnownFailureCode returns code, or "" if this program does not know it.
@@ -106,20 +93,12 @@ func FailureCode(code, message, site string) string {
 	return failureWordings(site).codeOf(message)
 }
 
-// ReleasedMessage returns the message of a failure in a form that released programs treat as the code demands.
-func ReleasedMessage(code, message, site string) string {
-	return failureWordings(site).find(code).addTo(message)
-}
-
 // Note is a note with its code, which may be empty. The protocols and the log have the texts and the codes in two lists,
 // because the list of texts is released.
 type Note struct{ Code, Text string }
 
 // Is reports whether the code or the text puts a note in a category. So no code can make a private note public.
 func (n Note) Is(code string) bool { return n.Code == code || noteWordings.codeOf(n.Text) == code }
-
-// ReleasedText returns the text in a form that released programs treat as the code demands.
-func (n Note) ReleasedText() string { return noteWordings.find(n.Code).addTo(n.Text) }
 
 // Notes are the notes of a job or an attempt.
 type Notes []Note

@@ -71,18 +71,13 @@ func TestFailureCode(t *testing.T) {
 		{"", "site other could not provide the software"},
 	} {
 		for name, got := range map[string]string{
-			"without a code":              FailureCode("", c.released, "obs"),
-			"with an unknown code":        FailureCode("future", c.released, "obs"),
-			"reworded":                    FailureCode(c.code, "other words", "obs"),
-			"reworded, for an old reader": FailureCode("", ReleasedMessage(c.code, "other words", "obs"), "obs"),
+			"without a code":       FailureCode("", c.released, "obs"),
+			"with an unknown code": FailureCode("future", c.released, "obs"),
+			"reworded":             FailureCode(c.code, "other words", "obs"),
 		} {
 			if got != c.code {
 				t.Errorf("%q, %s: got the code %q, want %q", c.released, name, got, c.code)
 			}
-		}
-
-		if got := ReleasedMessage(c.code, c.released, "obs"); got != c.released {
-			t.Errorf("the message on the wire is %q, want %q", got, c.released)
 		}
 	}
 }
@@ -97,7 +92,7 @@ func TestNoteCode(t *testing.T) {
 	}
 	for code, text := range released {
 		reworded := Note{Code: code, Text: "other words"}
-		for _, note := range []Note{{Text: text}, {Code: "future", Text: text}, reworded, {Text: reworded.ReleasedText()}} {
+		for _, note := range []Note{{Text: text}, {Code: "future", Text: text}, reworded} {
 			for asked := range released {
 				if got := note.Is(asked); got != (asked == code) {
 					t.Errorf("%+v: Is(%q) is %v, want true only for %q", note, asked, got, code)

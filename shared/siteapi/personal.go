@@ -86,7 +86,7 @@ type FileAnswer struct {
 	Refused bool   `json:"refused,omitempty"`
 }
 
-// UnsignedQuestion is a FileAnswer.Problem. Older agents also give it for a question with fields that they do not know.
+// UnsignedQuestion is a FileAnswer.Problem.
 const UnsignedQuestion = "its policy lacks the key of this machine; add it with: consort site connect"
 
 // SbatchPatience is how long "consort sbatch" waits for the answer of the site's sbatch. That usually takes a second.

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/packages"
 )
@@ -45,7 +44,7 @@ type PollRequest struct {
 	// was started last gets answers.
 	Boot  string `json:"boot"`
 	Start Start  `json:"start,omitzero"`
-	// Number counts the polls of one Boot, so that a late poll is recognised. Older agents send none.
+	// Number counts the polls of one Boot, so that a late poll is recognised.
 	Number uint64 `json:"number,omitempty"`
 
 	Version      string `json:"version"`      // of the agent
@@ -62,6 +61,8 @@ type PollRequest struct {
 	Drain        bool         `json:"drain,omitempty"`   // the site wants no new leases
 	Problem      string       `json:"problem,omitempty"` // with Drain: the reason, for people
 
+	// IsOutdated is set by the leader, together with Drain and Problem, if the agent is below definition.LevelFloor.
+	IsOutdated bool `json:"isOutdated,omitempty"`
 	// Unprotected is what a job can do with the site's key and policy, for operators. Empty: nothing, or not known.
 	Unprotected string `json:"unprotected,omitempty"`
 	// Software has the versions that the site's policy declares, by the names that definitions use.
@@ -79,10 +80,10 @@ type PollRequest struct {
 	Tests string `json:"tests,omitempty"`
 	// Suspects are the nodes that may be broken; at most MaxSuspects.
 	Suspects []Suspect `json:"suspects,omitempty"`
-	// Queues say whether jobs really start. The first one is the batch system's default. Older agents send none.
+	// Queues say whether jobs really start. The first one is the batch system's default.
 	Queues []BatchQueue `json:"queues,omitempty"`
 	// OwnerWaits is the last PollResponse.OwnerWaits that the agent of a personal site has got. A poll without attempts
-	// is answered soon if that is no longer true. Shared sites and older agents send none.
+	// is answered soon if that is no longer true. Shared sites send none.
 	OwnerWaits *bool `json:"ownerWaits,omitempty"`
 
 	// Arrays has the ids of all sweeps of which the agent has tasks, each with its last order or nil; see ForSlurm.
@@ -132,25 +133,31 @@ const (
 const FeatureIsolation = "programs of strangers in a sandbox without a network"
 
 // FeatureLevelPrefix and a number are the feature of an agent that runs definitions of that level; see
-// definition.Definition.Level. Agents of the first level do not name it.
+// definition.Definition.Level.
 const FeatureLevelPrefix = "level "
 
-// FeatureLevels returns the features of an agent of a level, which are also those that a definition of it needs.
+// lowestNamedLevel is the lowest level that has a feature. Stored jobs can need each one from there.
+const lowestNamedLevel = 2
+
+// FeatureLevel returns the feature that the jobs of a definition of a level need.
+func FeatureLevel(level int) string { return FeatureLevelPrefix + strconv.Itoa(level) }
+
+// FeatureLevels returns the features of an agent of a level.
 func FeatureLevels(level int) []string {
 	var all []string
-	for n := definition.LevelFirstRelease + 1; n <= level; n++ {
-		all = append(all, FeatureLevelPrefix+strconv.Itoa(n))
+	for n := lowestNamedLevel; n <= level; n++ {
+		all = append(all, FeatureLevel(n))
 	}
 	return all
 }
 
 // Level returns the highest level of definitions that the agent runs.
 func (r *PollRequest) Level() int {
-	level := definition.LevelFirstRelease
-	for slices.Contains(r.Capabilities.Features, FeatureLevelPrefix+strconv.Itoa(level+1)) {
-		level++
+	next := lowestNamedLevel
+	for slices.Contains(r.Capabilities.Features, FeatureLevel(next)) {
+		next++
 	}
-	return level
+	return next - 1
 }
 
 // AcceptRule is one rule of the site's policy. A job is allowed if it matches all fields of one rule; an empty field
@@ -176,7 +183,7 @@ type AcceptRule struct {
 	Queue int `json:"queue,omitempty"`
 }
 
-// Values of AcceptRule.Definition that are no names, so that older coordinators match no job with them.
+// Values of AcceptRule.Definition that are no names.
 const (
 	AnyCode = "*"
 	Scripts = "(scripts)"
@@ -253,7 +260,7 @@ type PollResponse struct {
 	// before it.
 	Downtime time.Time `json:"downtime,omitzero"`
 	// OwnerWaits says whether the owner of a personal site has jobs that have not started, at any site or at none.
-	// If not, an agent without attempts rests. Older coordinators send none, and older agents get none.
+	// If not, an agent without attempts rests.
 	OwnerWaits *bool `json:"ownerWaits,omitempty"`
 	// Questions are those of the owner of a personal site. They are repeated until FilesPath gets their answers.
 	Questions []FileQuestion `json:"questions,omitempty"`

@@ -23,10 +23,10 @@ import (
 	"time"
 )
 
-// Protocol is the version of these messages. OldestProtocol is the oldest version that coordinators accept. It is
-// the protocol of the first release, and stays so: sites upgrade when they like.
+// Protocol is the version of these messages. A coordinator refuses an agent with a higher one, so an agent never has to
+// adapt to its coordinators. OldestProtocol is that of all releases, whose agents must be able to deliver their jobs.
 const (
-	Protocol       = 3
+	Protocol       = 4
 	OldestProtocol = 3
 )
 
@@ -40,12 +40,12 @@ const (
 // AttemptPath returns the base path of all requests about one attempt:
 //
 //	GET   …/content/<sha256>              -> content of an input or of a file of the definition; supports Range
-//	POST  …/contents  ContentsRequest     -> many small contents; older coordinators answer 404
+//	POST  …/contents  ContentsRequest     -> many small contents
 //	GET   …/secrets                       -> Secrets
 //	GET   …/credentials/<name>            -> Credential
-//	POST  …/credentials LinkRequest       -> Credential; older coordinators answer 404
+//	POST  …/credentials LinkRequest       -> Credential
 //	POST  …/report    Report              -> Answer
-//	POST  …/progress  ProgressRequest     -> Answer; older coordinators answer 404
+//	POST  …/progress  ProgressRequest     -> Answer
 //	POST  …/return    ReturnRequest       -> Answer
 //	POST  …/logs/<stream>/live?offset=N   -> LiveLogAnswer; the body is at most MaxLiveChunk bytes of a growing log
 //	PUT   …/logs/<stream>?full_size=N     -> StoredLog; the body is the final log
@@ -64,14 +64,13 @@ func AttemptPath(job string, epoch uint64) string {
 const SSHVersion = "SSH-2.0-Consort"
 
 // The first lines of an agent's SSH connections. Such an agent keeps its connections, and continues a file cheaply, so
-// a server may close them to give other sites a turn. Older agents send neither line.
+// a server may close them to give other sites a turn.
 const (
 	SSHFirstConnection = "SSH-2.0-ConsortAgent first" // waits until the server has room
 	SSHExtraConnection = "SSH-2.0-ConsortAgent extra" // only adds speed, and is refused if the server is busy
 )
 
-// SSHHandles is a global request. Its answer is how many files a connection may have open, as a decimal number. Older
-// servers refuse it, and allow 256.
+// SSHHandles is a global request. Its answer is how many files a connection may have open, as a decimal number.
 const SSHHandles = "handles@consort"
 
 // Limits of the protocol.

@@ -7,7 +7,7 @@ package siteapi
 // each file as its path. The seal ends that; there is no manifest and no commit.
 const StaysPath = "/sites/v1/stays"
 
-// StayChangesPath is like StaysPath, but compares only the results of StaysRequest.Jobs. Older coordinators answer 404.
+// StayChangesPath is like StaysPath, but compares only the results of StaysRequest.Jobs.
 // What changes by time alone is found only at StaysPath, so the agent sends the whole list once in MaxPollWait.
 const StayChangesPath = StaysPath + "/changes"
 

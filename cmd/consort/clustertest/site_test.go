@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"consort/coordinator/content"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -136,7 +137,8 @@ func (s *site) pollRequest() siteapi.PollRequest {
 	room := func(n int) siteapi.Capacity { return siteapi.Capacity{Slots: n, Cores: n, MemoryBytes: 1 << 40} }
 	r := siteapi.PollRequest{
 		Protocol: siteapi.Protocol, Boot: "boot", Version: "test", BatchSystem: "local", WorkFolderID: "work",
-		Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40}, Accepts: []siteapi.AcceptRule{{}}, Wait: 1,
+		Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40, Features: siteapi.FeatureLevels(definition.KnownLevel)},
+		Accepts:      []siteapi.AcceptRule{{}}, Wait: 1,
 	}
 	for key := range s.journal.Range {
 		ref := key.(siteapi.AttemptRef)

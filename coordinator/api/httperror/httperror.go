@@ -97,6 +97,7 @@ var rules = []rule{
 	{siteapi.ErrBadToken, http.StatusUnauthorized, siteapi.CodeRefused},
 	{sites.ErrRefused, http.StatusForbidden, siteapi.CodeRefused},
 	{sites.ErrProtocol, http.StatusBadRequest, siteapi.CodeProtocol},
+	{sites.ErrOutdated, http.StatusBadRequest, siteapi.CodeProtocol},
 	{sites.ErrDisputed, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{sites.ErrReplaced, http.StatusConflict, siteapi.CodeStale},
 	{command.ErrStale, http.StatusConflict, siteapi.CodeStale},
@@ -118,7 +119,6 @@ var rules = []rule{
 	{uploads.ErrLocked, http.StatusLocked, "locked"},
 	{uploads.ErrChecksum, statusChecksumMismatch, "wrong-checksum"},
 	{uploads.ErrAway, http.StatusServiceUnavailable, "upload-away"},
-	{uploads.ErrLevel, http.StatusBadRequest, "feature-level"},
 	{jobs.ErrMissing, http.StatusForbidden, "missing-parameters"},
 	{command.ErrIllegalPhase, http.StatusForbidden, "illegal-phase"},
 	{command.ErrOverLimit, http.StatusForbidden, "over-limit"}, // 429 would make clients repeat the request

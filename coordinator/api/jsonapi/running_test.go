@@ -3,7 +3,6 @@ package jsonapi_test
 import (
 	"sync"
 
-	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -24,9 +23,5 @@ func (c *contract) useRunningJob() {
 	}
 	site.Wait()
 
-	c.Site.ChangePoll = func(r *siteapi.PollRequest) { r.Capabilities.Features = nil }
-	c.Site.Poll(0, 0, siteapi.AttemptInfo{Job: a.Job, Epoch: a.Epoch})
-	c.Site.ChangePoll = nil
-	coordtest.CheckHas(c.T, c.call(409, "GET "+job+"/files", "").Text(), "newer agent", a.Job+"-1/work")
 	a.Fail(definition.ClassUser, "wrong", siteapi.Facts{})
 }

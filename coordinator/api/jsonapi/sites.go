@@ -68,7 +68,7 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
 		Owner: r.Owner, Queues: now.Queues(),
 	}
-	site.SlurmKeepsQueue = r.Owner != "" && now.Batch == "slurm" && h.Jobs.WhySlurmKeepsNoQueue(r.Name) == ""
+	site.SlurmKeepsQueue = r.Owner != "" && now.Batch == "slurm"
 	if poll := h.Sites.LastPoll(r.Name); poll != nil && poll.Packages != nil && packages.ValidGlibc(poll.Packages.Glibc) {
 		site.Platform = usertext.Clip(poll.Packages.Platform, maxProblem)
 		site.Glibc = poll.Packages.Glibc

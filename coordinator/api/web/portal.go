@@ -33,7 +33,6 @@ type portalPage struct {
 	LeftOut              []string // what the portal asks for, but the user cannot give
 	Life                 string
 	Consents             []credentials.Consent // none if the user has no credentials, or cannot choose with this login
-	UsesCredentials      bool                  // the feature level is too low to keep them from a portal
 	Token                string                // JSON of a portalToken, after the user has agreed
 }
 
@@ -126,9 +125,6 @@ func (h *Handlers) newPortalPage(c *fiber.Ctx, origin, codes, jobs string) (*por
 
 func (h *Handlers) addConsents(c *fiber.Ctx, p *portalPage, user auth.Principal) (err error) {
 	user.Portal = p.Origin
-	if p.UsesCredentials = h.Jobs.PortalsOf(user) == nil; p.UsesCredentials {
-		return nil
-	}
 	if p.Consents, err = h.Credentials.Consents(request.Context(c), user, p.Origin); errors.Is(err, auth.ErrForbidden) {
 		return nil
 	}

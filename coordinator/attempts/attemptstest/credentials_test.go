@@ -67,10 +67,6 @@ func TestOnlyTheRightSiteGetsIt(t *testing.T) {
 	job := w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN")
 	w.wantRefusal(w.Site, job, "paris: it is not allowed to use the credential archive")
 
-	nice.ChangePoll = func(r *siteapi.PollRequest) {
-		r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFirstRelease)
-	}
-	w.wantRefusal(nice, job, "it needs a newer consort-agent")
 	nice.ChangePoll = func(r *siteapi.PollRequest) { r.Unprotected = "read the site's key" }
 	w.wantRefusal(nice, job, "it is not set up to receive credentials")
 
@@ -332,12 +328,8 @@ func TestCredentialOfLink(t *testing.T) {
 		}
 		fail(a)
 		w.wantRefusal(w.Site, job, "paris: it is not allowed to use the credential archive")
-		nice.ChangePoll = func(r *siteapi.PollRequest) {
-			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelSecondRelease)
-		}
-		w.wantRefusal(nice, job, "it needs a newer consort-agent")
 
-		w.Site, nice.ChangePoll = nice, nil
+		w.Site = nice
 		a = w.TakeLeaseOf(job)
 		if c := ask(a); c.Secret != secret || c.Header != "X-Key: Key" {
 			t.Errorf("the chosen site got %+v, want the token with its header", c)

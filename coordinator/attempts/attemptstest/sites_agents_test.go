@@ -8,8 +8,11 @@ import (
 
 	"consort/coordinator/sites"
 	"consort/coordinator/watch"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
+
+var currentAgent = siteapi.Capabilities{Features: siteapi.FeatureLevels(definition.KnownLevel)}
 
 func TestWhichAgentWorks(t *testing.T) {
 	type poll struct {
@@ -46,10 +49,10 @@ func TestWhichAgentWorks(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := sites.NewPresence(time.Minute, watch.New())
+			p := sites.NewPresence(time.Minute, watch.New(), func() string { return "https://consort.example" })
 			for i, c := range polls {
 				time.Sleep(time.Duration(c.afterSeconds) * time.Second)
-				r := siteapi.PollRequest{Boot: c.boot, Start: siteapi.Start{Count: c.start}, Number: c.number}
+				r := siteapi.PollRequest{Boot: c.boot, Start: siteapi.Start{Count: c.start}, Number: c.number, Capabilities: currentAgent}
 				if err := p.StorePoll("paris", r, time.Now()); !errors.Is(err, c.want) {
 					t.Errorf("%s, poll %d: got %v, want %v", name, i+1, err, c.want)
 				}

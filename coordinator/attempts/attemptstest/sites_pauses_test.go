@@ -24,8 +24,8 @@ func (c pausingContext) Done() <-chan struct{} {
 
 func TestPauseIsNoSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := sites.NewPresence(time.Minute, nil)
-		if err := p.StorePoll("paris", siteapi.PollRequest{Boot: "a"}, time.Now()); err != nil {
+		p := sites.NewPresence(time.Minute, nil, func() string { return "https://consort.example" })
+		if err := p.StorePoll("paris", siteapi.PollRequest{Boot: "a", Capabilities: currentAgent}, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 

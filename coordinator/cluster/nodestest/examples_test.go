@@ -9,7 +9,6 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/examples"
-	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -24,15 +23,14 @@ func TestNewExampleWaitsForSites(t *testing.T) {
 		poll  func(*siteapi.PollRequest) // nil: the site is silent
 		waits bool
 	}{
-		{"old agent", func(r *siteapi.PollRequest) { r.Capabilities.Features = nil }, true},
+		{"outdated agent with the old version", func(r *siteapi.PollRequest) {
+			r.Capabilities.Features, r.Accepts = nil, []siteapi.AcceptRule{old}
+		}, true},
 		{"old version", accepts(old), true},
 		{"new version for one owner", accepts(old, siteapi.AcceptRule{Owners: []string{"alice"}}), true},
 		{"policy cannot be read", func(r *siteapi.PollRequest) { r.Accepts, r.Drain, r.Problem = nil, true, "typo" }, true},
 		{"silent", nil, true},
 		{"other code", accepts(siteapi.AcceptRule{Definition: "fold"}), false},
-		{"agent that is new enough", func(r *siteapi.PollRequest) {
-			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelSecondRelease)
-		}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			coordtest.FakeTime(t, func(t *testing.T) { upgradeExamples(t, c.poll, c.waits) })
@@ -52,9 +50,10 @@ func upgradeExamples(t *testing.T, poll func(*siteapi.PollRequest), waits bool) 
 	pollAndWant := func(want bool) {
 		t.Helper()
 		if poll != nil {
-			site.ChangePoll = poll
+			site.ChangePoll = func(r *siteapi.PollRequest) { r.Accepts, r.Problem = nil, "it starts" }
 			site.UseNode(n)
-			site.Poll(1, 0)
+			site.ChangePoll = poll
+			site.Post(siteapi.PollPath, site.PollRequest(1, 0)) // an outdated agent gets an error
 		}
 		time.Sleep(5 * time.Second)
 		list := n.Do(coordtest.Request{Method: http.MethodGet, Path: "/api/v1/definitions", Token: coordtest.Operator}).Text()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"consort/coordinator/command"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/examples"
@@ -20,11 +21,11 @@ run.command = ["true"]
 output = [{ name = "answer", main = true, file = "answer.txt" }]
 `)}}}
 
-// TestDefinitionsWaitForLevel: a node starts although its level is too low for the examples, and publishes them later.
+// TestDefinitionsWaitForLevel: the new examples are published when the old program cannot come back.
 func TestDefinitionsWaitForLevel(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		cfg := folderOfLevel(t, nil)
-		cfg.Definitions = []definitions.Folder{{Name: "examples", FS: examples.FS}, probeOfFirstLevel}
+		cfg := folderOfLevel(t, &command.FeatureLevel{Level: command.LevelFloor})
+		cfg.Definitions = []definitions.Folder{probeOfFirstLevel, {Name: "examples", FS: examples.FS, BuiltIn: true}}
 		n := startWith(t, cfg)
 		version := func() string { return n.Get("/api/v1/definitions/probe").Text() }
 		list := n.Do(coordtest.Request{Method: http.MethodGet, Path: "/api/v1/definitions", Token: coordtest.Operator})
@@ -40,11 +41,11 @@ func TestDefinitionsWaitForLevel(t *testing.T) {
 	})
 }
 
-// TestUpgradeKeepsProvenance: a job names the version of the coordinator that created it, or none if the feature level
-// was too low to store that. It never names the version that runs now.
+// TestUpgradeKeepsProvenance: a job names the version of the coordinator that created it, and never the version
+// that runs now.
 func TestUpgradeKeepsProvenance(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		cfg := folderOfLevel(t, nil)
+		cfg := coordtest.NewConfig(t, simulated)
 		cfg.Version, cfg.Definitions = "v1", []definitions.Folder{probeOfFirstLevel}
 		n := startWith(t, cfg)
 		newJob := func() string {
@@ -52,20 +53,14 @@ func TestUpgradeKeepsProvenance(t *testing.T) {
 			return "/rest/probe/" + coordtest.JobID(job)
 		}
 
-		beforeLevel := newJob()
-		upgrade := coordtest.Request{Method: http.MethodPost, Path: "/api/v1/cluster/upgrade", Token: coordtest.Operator}
-		if answer := n.Do(upgrade); answer.Status != http.StatusOK {
-			t.Fatalf("raise the level: %d %s", answer.Status, answer.Text())
-		}
 		ofFirst := newJob()
 		stop(t, n)
 		cfg.Version = "v2"
 		n = startWith(t, cfg)
 
 		for job, want := range map[string]string{
-			beforeLevel: `[prov:role="Coordinator"]`,
-			ofFirst:     `[prov:role="Coordinator", fed:softwareVersion="v1"]`,
-			newJob():    `[prov:role="Coordinator", fed:softwareVersion="v2"]`,
+			ofFirst:  `[prov:role="Coordinator", fed:softwareVersion="v1"]`,
+			newJob(): `[prov:role="Coordinator", fed:softwareVersion="v2"]`,
 		} {
 			if got := n.Get(job + "/provn").Text(); !strings.Contains(got, want) {
 				t.Errorf("the provenance of %s lacks %s:\n%s", job, want, got)

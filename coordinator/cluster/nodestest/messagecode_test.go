@@ -8,7 +8,6 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"consort/coordinator/command"
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -29,32 +28,29 @@ output = [{ name = "answer", main = true, file = "answer.txt" }]
 // wordingWorld has a site that reports either released texts without codes, or other texts with codes.
 type wordingWorld struct {
 	*coordtest.World
-	isReworded, storesCodes bool
+	isReworded bool
 }
 
-// TestReportsInAnyWording runs before and after the level from which the log has codes.
 func TestReportsInAnyWording(t *testing.T) {
-	for _, level := range []uint32{command.LevelThirdRelease, command.LevelFourthRelease} {
-		for _, isReworded := range []bool{false, true} {
-			t.Run(fmt.Sprintf("level %d, reworded %v", level, isReworded), func(t *testing.T) {
-				coordtest.FakeTime(t, func(t *testing.T) {
-					w := newWordingWorld(t, level, isReworded)
-					w.checkMemory()
-					w.checkPrivacy(w.checkReuse())
-				})
+	for _, isReworded := range []bool{false, true} {
+		t.Run(fmt.Sprint("reworded ", isReworded), func(t *testing.T) {
+			coordtest.FakeTime(t, func(t *testing.T) {
+				w := newWordingWorld(t, isReworded)
+				w.checkMemory()
+				w.checkPrivacy(w.checkReuse())
 			})
-		}
+		})
 	}
 }
 
-func newWordingWorld(t *testing.T, level uint32, isReworded bool) *wordingWorld {
-	node := startWith(t, folderOfLevel(t, &command.FeatureLevel{Level: level}))
+func newWordingWorld(t *testing.T, isReworded bool) *wordingWorld {
+	node := startWith(t, coordtest.NewConfig(t, simulated))
 	w := &coordtest.World{T: t, Node: node}
 	w.Site = w.AddSite("paris")
 
 	code := noError(definition.Load(fstest.MapFS{"definition.toml": {Data: []byte(wordedCode)}}, "."))
 	noError(w.API().Publish(t.Context(), code, false))
-	return &wordingWorld{World: w, isReworded: isReworded, storesCodes: level >= command.LevelFourthRelease}
+	return &wordingWorld{World: w, isReworded: isReworded}
 }
 
 func (w *wordingWorld) submit(pairs ...string) string {
@@ -100,7 +96,7 @@ func (w *wordingWorld) checkMemory() {
 	if siteapi.FailureCode(got.Code, got.Message, "") != siteapi.FailureMemory {
 		w.T.Errorf("a client gets the error %+v, want one that it recognises as a kill for memory", got)
 	}
-	if w.storesCodes && (got.Code != kill.Code || !strings.HasPrefix(got.Message, kill.Message)) {
+	if got.Code != kill.Code || !strings.HasPrefix(got.Message, kill.Message) {
 		w.T.Errorf("a client gets the error %+v, want the code %q and the message %q", got, kill.Code, kill.Message)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/coordtest"
-	"consort/shared/userapi"
 )
 
 // postAsOperator sends JSON, and reads the answer into result unless that is nil.
@@ -45,50 +44,23 @@ func TestUpgradeKeepsTheListOfCodes(t *testing.T) {
 				var backup struct{ Token string }
 				postAsOperator(t, w.Node, "/tokens", `{"name": "nightly", "scope": "backup"}`, &backup)
 
-				check := func(when string) {
-					for _, e := range []struct {
-						token, path, text string
-						want              bool
-					}{
-						{"", "/api/v1/definitions", `"trial"`, c.isListed},
-						{"", "/opus/jdl", "jobnames", c.isListed},
-						{"", "/capabilities", "/rest/trial", c.isListed},
-						{"", "/capabilities", "only after a login", !c.isListed},
-						{"", "/", "/codes/trial", name == "public"},
-						{backup.Token, "/api/v1/definitions", `"definitions":[]`, c.isListed},
-						{coordtest.Operator, "/api/v1/cluster", "web.public_codes", c.asks},
-					} {
-						if got := w.GetAs(e.token, e.path).Text(); strings.Contains(got, e.text) != e.want {
-							t.Errorf("%s the upgrade, %s is %.500s; want %s in it: %t", when, e.path, got, e.text, e.want)
-						}
+				for _, e := range []struct {
+					token, path, text string
+					want              bool
+				}{
+					{"", "/api/v1/definitions", `"trial"`, c.isListed},
+					{"", "/opus/jdl", "jobnames", c.isListed},
+					{"", "/capabilities", "/rest/trial", c.isListed},
+					{"", "/capabilities", "only after a login", !c.isListed},
+					{"", "/", "/codes/trial", name == "public"},
+					{backup.Token, "/api/v1/definitions", `"definitions":[]`, c.isListed},
+					{coordtest.Operator, "/api/v1/cluster", "web.public_codes", c.asks},
+				} {
+					if got := w.GetAs(e.token, e.path).Text(); strings.Contains(got, e.text) != e.want {
+						t.Errorf("%s is %.500s; want %s in it: %t", e.path, got, e.text, e.want)
 					}
 				}
-				check("before")
-				postAsOperator(t, w.Node, "/cluster/upgrade", "", nil)
-				check("after")
 			})
 		})
 	}
-}
-
-func TestUpgradeKeepsTheTransfersOfLinks(t *testing.T) {
-	coordtest.FakeTime(t, func(t *testing.T) {
-		cfg := folderOfLevel(t, &command.FeatureLevel{Level: command.LevelSecondRelease})
-		coordtest.WithTestDefinitions(&cfg)
-		w := &coordtest.World{T: t, Node: startWith(t, cfg)}
-		job := "/jobs/" + coordtest.JobID(w.CreateAs(coordtest.Operator, "trial"))
-
-		postAsOperator(t, w.Node, job+"/links", `{}`, nil)
-		postAsOperator(t, w.Node, job+"/links", `{"transfers": true}`, nil)
-		postAsOperator(t, w.Node, "/cluster/upgrade", "", nil)
-		postAsOperator(t, w.Node, job+"/links", `{}`, nil)
-
-		var got userapi.Sharing
-		w.JSON(coordtest.Operator, job+"/sharing", &got)
-		for i, want := range []bool{true, true, false} {
-			if got.Links[i].Transfers != want {
-				t.Errorf("link %d is %+v, want transfers = %t", i, got.Links[i], want)
-			}
-		}
-	})
 }

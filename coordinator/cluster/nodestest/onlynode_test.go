@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"consort/coordinator/command"
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -34,7 +33,6 @@ func runReadingScript(w *coordtest.World) (job string) {
 	key := noError(userkey.Open(filepath.Join(w.T.TempDir(), "key")))
 	w.Site.ChangePoll = func(r *siteapi.PollRequest) {
 		r.Accepts = []siteapi.AcceptRule{{Definition: siteapi.Scripts}}
-		r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFourthRelease)
 	}
 
 	list := fmt.Sprintf("%s 0 644 fit.sh\n%[1]s 0 644 notes.md\n", filelist.Hash(nil))
@@ -60,28 +58,25 @@ func runReadingScript(w *coordtest.World) (job string) {
 
 // TestReadsOfOneNode: a file counts as unread only together with the mark that says where.
 func TestReadsOfOneNode(t *testing.T) {
-	for level, hasMark := range map[uint32]bool{command.LevelFifthRelease: true, command.LevelFourthRelease: false} {
-		coordtest.FakeTime(t, func(t *testing.T) {
-			w := &coordtest.World{T: t, Node: startWith(t, folderOfLevel(t, &command.FeatureLevel{Level: level}))}
-			url := runReadingScript(w)
-			job := coordtest.JobID(url)
-			check := func(path, text string, want bool) {
-				answer := w.Want(http.StatusOK, w.GetAs(coordtest.Alice, path)).Text()
-				if strings.Contains(answer, text) != want {
-					t.Errorf("level %d: want %q in %s: %t, but got\n%s", level, text, path, want, answer)
-				}
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := &coordtest.World{T: t, Node: startWith(t, coordtest.NewConfig(t, simulated))}
+		url := runReadingScript(w)
+		job := coordtest.JobID(url)
+		check := func(path, text string, want bool) {
+			answer := w.Want(http.StatusOK, w.GetAs(coordtest.Alice, path)).Text()
+			if strings.Contains(answer, text) != want {
+				t.Errorf("want %q in %s: %t, but got\n%s", text, path, want, answer)
 			}
+		}
 
-			check("/api/v1/jobs/"+job, `"onlyNode"`, hasMark)
-			check("/api/v1/jobs/"+job, "feature level 14", !hasMark)
-			check("/jobs/"+job, "not read on the job", hasMark)
-			study := "/api/v1/provenance/study/jobs?id=" + job
-			check(study, `"onlyNode":true`, hasMark)
-			check(study, "not observed", !hasMark)
-			check(study, `"path":"notes.md"`, !hasMark)
-			check("/api/v1/provenance/verify/"+job, `"ok":false`, false)
-			check(url+"/provjson", "not read on the job", hasMark)
-			check(url+"/provjson", "not observed", !hasMark)
-		})
-	}
+		check("/api/v1/jobs/"+job, `"onlyNode"`, true)
+		check("/jobs/"+job, "not read on the job", true)
+		study := "/api/v1/provenance/study/jobs?id=" + job
+		check(study, `"onlyNode":true`, true)
+		check(study, "not observed", false)
+		check(study, `"path":"notes.md"`, false)
+		check("/api/v1/provenance/verify/"+job, `"ok":false`, false)
+		check(url+"/provjson", "not read on the job", true)
+		check(url+"/provjson", "not observed", false)
+	})
 }

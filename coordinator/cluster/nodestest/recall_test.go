@@ -1,7 +1,6 @@
 package nodestest
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"testing/fstest"
 	"time"
 
-	"consort/coordinator/command"
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -44,15 +42,10 @@ func newScanWorld(t *testing.T, n *coordtest.Node) *scanWorld {
 	return w
 }
 
-// atBothLevels runs a test before and after the level from which the state itself protects the jobs at sites.
-func atBothLevels(t *testing.T, test func(w *scanWorld)) {
-	for _, level := range []uint32{command.LevelThirdRelease, command.LevelFourthRelease} {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			coordtest.FakeTime(t, func(t *testing.T) {
-				test(newScanWorld(t, startWith(t, folderOfLevel(t, &command.FeatureLevel{Level: level}))))
-			})
-		})
-	}
+func withScan(t *testing.T, test func(w *scanWorld)) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		test(newScanWorld(t, startWith(t, coordtest.NewConfig(t, simulated))))
+	})
 }
 
 func (w *scanWorld) post(status int, path, body string) string {
@@ -125,7 +118,7 @@ func (w *scanWorld) wantNote(words ...string) {
 }
 
 func TestPauseTakesOnlyReturnedRows(t *testing.T) {
-	atBothLevels(t, func(w *scanWorld) {
+	withScan(t, func(w *scanWorld) {
 		held := w.HoldPoll(w.Site, w.Site.PollRequest(0, 50, w.waiting()...))
 		w.post(http.StatusNoContent, "/s/pause", "{}")
 		w.wantRecalls(&(<-held).PollResponse, 0, 1, 2)
@@ -147,25 +140,8 @@ func TestPauseTakesOnlyReturnedRows(t *testing.T) {
 	})
 }
 
-func TestPauseLeavesRowsAtOlderAgent(t *testing.T) {
-	atBothLevels(t, func(w *scanWorld) {
-		w.Site.ChangePoll = func(r *siteapi.PollRequest) {
-			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelThirdRelease)
-			for i := range r.Attempts {
-				r.Attempts[i].Recallable = false
-			}
-		}
-		w.post(http.StatusNoContent, "/s/pause", "{}")
-		w.wantRecalls(w.poll())
-		w.wantNote("3 rows at site paris will still run", "too old")
-
-		w.complete(0)
-		w.wantRows("COMPLETED QUEUED QUEUED -")
-	})
-}
-
 func TestPauseTakesUnconfirmedLeaseBack(t *testing.T) {
-	atBothLevels(t, func(w *scanWorld) {
+	withScan(t, func(w *scanWorld) {
 		lease := w.Site.Poll(1, 5, w.waiting()...).Leases[0]
 		w.post(http.StatusNoContent, "/s/pause", "{}")
 		w.poll()
@@ -178,7 +154,7 @@ func TestPauseTakesUnconfirmedLeaseBack(t *testing.T) {
 }
 
 func TestLowerLimitRecallsNewestRows(t *testing.T) {
-	atBothLevels(t, func(w *scanWorld) {
+	withScan(t, func(w *scanWorld) {
 		w.post(http.StatusNoContent, "/s/resume", `{"parallel": 2}`)
 		w.wantRecalls(w.poll(), 2)
 
@@ -190,7 +166,7 @@ func TestLowerLimitRecallsNewestRows(t *testing.T) {
 }
 
 func TestStopAfterFailuresKeepsStartedRows(t *testing.T) {
-	atBothLevels(t, func(w *scanWorld) {
+	withScan(t, func(w *scanWorld) {
 		w.post(http.StatusNoContent, "/s/resume", `{"maxFailures": 1}`)
 		w.rows[0].Fail(definition.ClassUser, "no stars", siteapi.Facts{})
 		w.wantRecalls(w.poll(), 1, 2)

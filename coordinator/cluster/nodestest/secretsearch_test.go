@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"consort/coordinator/command"
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -18,18 +17,16 @@ func TestSearchWithoutMarks(t *testing.T) {
 	code := noError(definition.Load(fstest.MapFS{"definition.toml": {Data: []byte(text)}}, "."))
 	clean := &siteapi.SecretSearch{Searched: []string{"pw"}}
 	for name, c := range map[string]struct {
-		level      uint32
 		search     *siteapi.SecretSearch
 		isSearched bool
 	}{
-		"clean":       {command.LevelFifthRelease, clean, true},
-		"older agent": {command.LevelFifthRelease, nil, false},
-		"older level": {command.LevelFourthRelease, clean, false},
-		"lost mark":   {command.LevelFifthRelease, &siteapi.SecretSearch{Searched: []string{"pw"}, Marked: 1}, false},
+		"clean":     {clean, true},
+		"no search": {nil, false},
+		"lost mark": {&siteapi.SecretSearch{Searched: []string{"pw"}, Marked: 1}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			coordtest.FakeTime(t, func(t *testing.T) {
-				w := &coordtest.World{T: t, Node: startWith(t, folderOfLevel(t, &command.FeatureLevel{Level: c.level}))}
+				w := &coordtest.World{T: t, Node: startWith(t, coordtest.NewConfig(t, simulated))}
 				w.Site = w.AddSite("paris")
 				noError(w.API().Publish(t.Context(), code, false))
 				job := w.CreateAs(coordtest.Alice, "worded", "pw", "long enough", "PHASE", "RUN")

@@ -9,7 +9,6 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
-	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -46,26 +45,6 @@ func TestTypedFields(t *testing.T) {
 	for _, path := range []string{url, url + "/results/provjson"} {
 		w.WantWords(w.Want(http.StatusOK, w.Get(path)).Text(), "2460000.5", "1 +Inf")
 	}
-}
-
-func TestChangedDraftNeedsAnotherAgent(t *testing.T) {
-	w := coordtest.NewWorld(t, withValuesCode)
-	changed := func(first, second string) string {
-		job := w.Create("values", "x", first)
-		w.Want(http.StatusSeeOther, w.Post(job+"/parameters", "x", second))
-		w.Want(http.StatusSeeOther, w.Post(job+"/phase", "PHASE", "RUN"))
-		return job
-	}
-	exact, plain := changed("1.5", "2460000.5"), changed("2460000.5", "1.5")
-
-	poll := w.Site.PollRequest(2, 5)
-	poll.Capabilities.Features = nil // as the first release
-	if leases := w.SendPoll(w.Site, poll).Leases; len(leases) != 1 || leases[0].Job != coordtest.JobID(plain) {
-		t.Errorf("the old agent got %+v, want only the job with 1.5", leases)
-	}
-	testenv.WaitFor(t, "the reason names the agent", func() bool {
-		return strings.Contains(w.View(exact).Reason, "needs a newer consort-agent")
-	})
 }
 
 func TestMisspeltTableInAFolderOnlyWarns(t *testing.T) {

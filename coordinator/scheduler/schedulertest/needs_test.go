@@ -72,6 +72,7 @@ func TestJobsGetWhatTheyAskFor(t *testing.T) {
 		}
 		w.WantReason(job, c.says)
 		c.serves.ScratchBytes = max(c.serves.ScratchBytes, r.Capabilities.ScratchBytes)
+		c.serves.Features = append(c.serves.Features, r.Capabilities.Features...)
 		r.Capabilities, r.Wait = c.serves, 20
 		got := w.SendPoll(w.Site, r)
 		if len(got.Leases) != 1 || got.Leases[0].Job != coordtest.JobID(job) {

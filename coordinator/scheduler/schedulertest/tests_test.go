@@ -294,19 +294,6 @@ func TestBudgetStopsNoTest(t *testing.T) {
 	})
 }
 
-// TestOldAgent: an agent that does not know [[test]] gets no job of such a code, and other jobs as before.
-func TestOldAgent(t *testing.T) {
-	coordtest.FakeTime(t, func(t *testing.T) {
-		w := newTestedWorld(t)
-		w.Site.ChangePoll = func(r *siteapi.PollRequest) {
-			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelFirstRelease)
-		}
-		job := w.Run("tested")
-		w.TakeLeaseOf(w.Run("trial"))
-		w.WantReason(job, "paris: it needs a newer consort-agent")
-	})
-}
-
 // TestNewLeaderKeepsTheRules: a running test, a downtime and a budget that is used up outlast changes of the leader.
 func TestNewLeaderKeepsTheRules(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {

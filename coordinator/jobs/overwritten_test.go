@@ -1,4 +1,4 @@
-package shape
+package jobs
 
 import (
 	"strings"
@@ -7,11 +7,10 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
-	"consort/shared/siteapi"
 )
 
-// TestInputWithTheNameOfAnOutputNeedsANewAgent: an older agent would let the code overwrite it.
-func TestInputWithTheNameOfAnOutputNeedsANewAgent(t *testing.T) {
+// TestStoredJobWithOverwrittenInput decides which stored jobs REUSE must not find.
+func TestStoredJobWithOverwrittenInput(t *testing.T) {
 	d, err := definition.Parse(definition.MainFile, []byte(`format = 2
 name = "a"
 version = "1"
@@ -23,17 +22,22 @@ output = [{ name = "out", main = true, name_from = "to" }]`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	levels := siteapi.FeatureLevels(definition.LevelThirdRelease)
+
 	for _, c := range []struct {
-		file, to string
-		want     bool
-	}{{"out.txt", "", true}, {"other.txt", "", false}, {"out.txt", "new.txt", false}} {
-		needs := From(new(state.Job), &state.Spec{
+		file, to       string
+		isRecent, want bool
+	}{
+		{"out.txt", "", false, true},
+		{"out.txt", "", true, false},
+		{"other.txt", "", false, false},
+		{"out.txt", "new.txt", false, false},
+	} {
+		spec := &state.Spec{
 			Inputs:     []*command.Input{{Name: "in", FileName: c.file}},
 			Parameters: []*command.Parameter{{Name: "to", Values: strings.Fields(c.to)}},
-		}).AddDefinition(d)
-		if got := strings.Contains(needs.resources.Value().features, levels[len(levels)-1]); got != c.want {
-			t.Errorf("in=%s with to=%s needs a new agent: got %t, want %t", c.file, c.to, got, c.want)
+		}
+		if got := mayHaveOverwrittenInput(d, &state.Job{EndedFromLevel12: c.isRecent}, spec); got != c.want {
+			t.Errorf("%+v: the input may have been overwritten: %t, want %t", c, got, c.want)
 		}
 	}
 }

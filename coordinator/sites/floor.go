@@ -1,0 +1,59 @@
+package sites
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"consort/coordinator/peer"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+)
+
+// An agent below definition.LevelFloor is drained, and not refused. If its polls failed, its site would be silent, and
+// the jobs that run there would be given up.
+
+// ErrOutdated answers a poll of such an agent now and then. The agent logs the error and polls again, which is the only
+// way to reach its administrator.
+var ErrOutdated = peer.NewError("outdated", "the site's agent is too old for new jobs")
+
+// reminderGap is the time between two ErrOutdated for one agent.
+const reminderGap = 10 * time.Minute
+
+// drainIfOutdated closes the poll of an agent below the floor to new jobs. It returns the reason, or "".
+func (p *Presence) drainIfOutdated(site string, r *siteapi.PollRequest) string {
+	r.IsOutdated = r.Level() < definition.LevelFloor
+	if !r.IsOutdated {
+		return ""
+	}
+
+	// All other answers about the site are those that will hold after the upgrade.
+	r.Capabilities.Features = slices.Concat(r.Capabilities.Features, siteapi.FeatureLevels(definition.LevelFloor))
+
+	reason := ErrOutdated.Error() + "; " + p.upgradeAdvice(site)
+	r.Drain = true
+	if r.Problem == "" {
+		r.Problem = reason
+	} else {
+		r.Problem = reason + "; and " + r.Problem // siteapi.AgentStopped must stay at the end
+	}
+	return reason
+}
+
+func (p *Presence) upgradeAdvice(site string) string {
+	if ids.IsPersonal(site) {
+		return `to upgrade it, run "consort site connect --upgrade ` + ids.ShortSite(site) + `"`
+	}
+	return fmt.Sprintf(`to upgrade it, install the new package, or run "curl -fsS %s/agent/install.sh | sh" in the `+
+		`agent's directory and restart the agent`, p.serverURL())
+}
+
+// remind returns ErrOutdated with a reason of drainIfOutdated, unless the agent has got that lately.
+func (st *sitePresence) remind(reason string) error {
+	if reason == "" || time.Since(st.reminded) < reminderGap {
+		return nil
+	}
+	st.reminded = time.Now()
+	return peer.NewError(ErrOutdated.Code, reason)
+}
