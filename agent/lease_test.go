@@ -634,7 +634,7 @@ func TestMissingCapabilities(t *testing.T) {
 	features := slices.DeleteFunc(slices.Clone(s.Features), func(f string) bool { return f == siteapi.FeatureIsolation })
 	if s.Nodes != 1 || s.GPUs != 0 || s.ScratchBytes <= 0 ||
 		!slices.Equal(features, []string{"level 2", "level 3", "level 4", "level 5", "level 6", "level 7",
-			"level 8", "level 9", "level 10", "level 11", "level 12", siteapi.FeatureUnpack}) {
+			"level 8", "level 9", "level 10", "level 11", "level 12", "level 13", siteapi.FeatureUnpack}) {
 		t.Errorf("the site says that it serves %+v", s)
 	}
 }

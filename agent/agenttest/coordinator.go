@@ -334,6 +334,9 @@ func (c *Coordinator) handler() http.Handler {
 	mux.HandleFunc("PUT "+base+"/logs/{stream}", c.authenticated(c.attempt(c.putLog)))
 	mux.HandleFunc("POST "+base+"/logs/{stream}/live", c.authenticated(c.attempt(c.live)))
 	mux.HandleFunc("GET "+base+"/secrets", c.authenticated(c.attempt(c.secrets)))
+	mux.HandleFunc("POST "+base+"/credentials", c.authenticated(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(siteapi.Credential{}) // users have none
+	}))
 	mux.HandleFunc("POST "+base+"/return", c.authenticated(c.attempt(c.returnLease)))
 	mux.HandleFunc("POST "+base+"/report", c.authenticated(c.attempt(c.report)))
 	mux.HandleFunc("POST "+base+"/offsets", c.authenticated(c.attempt(c.offsets)))
