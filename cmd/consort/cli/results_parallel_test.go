@@ -71,7 +71,9 @@ func TestRoundTripsOfSweepResults(t *testing.T) {
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		c, err := userapi.New(userapi.Config{Server: "http://127.0.0.1", HTTPClient: &http.Client{Transport: slowLine{server}}, AcceptsOlderServer: true})
+		c, err := userapi.New(userapi.Config{
+			Server: "http://127.0.0.1", HTTPClient: &http.Client{Transport: slowLine{server}}, AcceptsOlderServer: true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
