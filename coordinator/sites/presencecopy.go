@@ -93,6 +93,10 @@ func (p *Presence) storeCopies(copies map[string]json.RawMessage) error {
 		if err := json.Unmarshal(data, &c); err != nil {
 			return err
 		}
+		if c.Poll.Boot != "" && !c.Poll.IsOutdated { // a leader of an older release does not know the floor
+			p.drainIfOutdated(name, &c.Poll)
+		}
+
 		st := p.change(name)
 		st.poll, st.free, st.former, st.waitsAtLeader = c.Poll, c.Free, c.Former, c.Waiting
 		st.seen, st.unconfirmed, st.ignored = c.Seen.Time, c.Unconfirmed.Time, c.Ignored
