@@ -143,6 +143,9 @@ func upgradeClusterBelowFloor(t *testing.T, release testenv.Release) {
 	behind.launchCoordinator(t, "")
 	o.wantWaitingFor(behind, firstID, deadID)
 	o.waitCaughtUp(first)
+	if strings.Contains(behind.coordinator.log.String(), "Installed remote snapshot") { // a message of hashicorp/raft
+		t.Error("the node that was off has got a snapshot, want it to apply the log")
+	}
 
 	dead.coordinator.kill()
 	first.coordinator.stop()
