@@ -54,6 +54,9 @@ func TestReleases(t *testing.T) {
 	// These few upgrades mostly wait, so they share one of the places of -parallel.
 	var running sync.WaitGroup
 	for _, s := range scenarios {
+		if len(s.slow) == 0 {
+			continue
+		}
 		running.Go(func() {
 			t.Run(s.name, func(t *testing.T) { upgradeEach(t, s.slow, s.upgrade) })
 		})
