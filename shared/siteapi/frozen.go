@@ -61,8 +61,6 @@ const (
 	SFTPOverLimit = "the outputs exceed a limit"
 	// ByOperator is in each refusal to undo what an operator has decided. Clients then give no advice about roles.
 	ByOperator = "an operator"
-	// OnlyResultReferences is in the refusal of an older server that does not know references to the inputs of jobs.
-	OnlyResultReferences = "must be consort:<job>/<result>"
 	// DoctorReport begins a saved report of "consort-agent doctor", which overwrites no other file.
 	DoctorReport = "Report of consort-agent "
 	// WithdrawnByImport is the stored reason which shows that "consort opus import" has withdrawn a version.

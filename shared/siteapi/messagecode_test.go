@@ -35,12 +35,11 @@ func TestFrozenTexts(t *testing.T) {
 		"its work folder":                        ProblemWorkFolder,
 		"the agent was stopped":                  AgentStopped,
 
-		"the code ":                      AboutExit,
-		"the outputs exceed a limit":     SFTPOverLimit,
-		"an operator":                    ByOperator,
-		"must be consort:<job>/<result>": OnlyResultReferences,
-		"Report of consort-agent ":       DoctorReport,
-		"an earlier version in OPUS":     WithdrawnByImport,
+		"the code ":                  AboutExit,
+		"the outputs exceed a limit": SFTPOverLimit,
+		"an operator":                ByOperator,
+		"Report of consort-agent ":   DoctorReport,
+		"an earlier version in OPUS": WithdrawnByImport,
 
 		"programs of strangers in a sandbox without a network": FeatureIsolation,
 
