@@ -101,9 +101,6 @@ func (s *Service) offlineLines(site *state.Site, paused bool) []userapi.Attentio
 
 const goElsewhere = "New jobs go to other sites, or wait if no other site can run them."
 
-// maxAdvice is the length in bytes to which the problem of an outdated agent is cut. The command for its upgrade fits.
-const maxAdvice = 500
-
 // blockedLines returns the line of an online site that refuses all jobs or some.
 func blockedLines(site string, status *sites.Status) []userapi.Attention {
 	line := userapi.Attention{
@@ -111,11 +108,11 @@ func blockedLines(site string, status *sites.Status) []userapi.Attention {
 		Effect: goElsewhere, Action: `At the site, run "consort-agent doctor".`,
 	}
 	switch {
-	case status.IsOutdated:
+	case status.Outdated != "":
 		line.Kind, line.Link = kindSiteAgent, "/help/sites/daily#upgrade-the-agent"
 		line.Title = fmt.Sprintf("site %s takes no jobs: its agent has the old version %s", site, oneLine(status.Version))
 		line.Effect = "Jobs that are already at the site finish. " + goElsewhere
-		line.Action = "Tell the site's administrator that " + usertext.Clip(status.Problem, maxAdvice) + "."
+		line.Action = "Tell the site's administrator that " + status.Outdated + "."
 	case status.Problem == siteapi.ProblemDiskFull:
 		line.Kind, line.Title = kindSiteDisk, fmt.Sprintf("the disk of site %s is full", site)
 		line.Action = "At the site, free some space in the agent's state and work directories. Also check the " +

@@ -23,8 +23,7 @@ const reminderGap = 10 * time.Minute
 
 // drainIfOutdated closes the poll of an agent below the floor to new jobs. It returns the reason, or "".
 func (p *Presence) drainIfOutdated(site string, r *siteapi.PollRequest) string {
-	r.IsOutdated = r.Level() < definition.LevelFloor
-	if !r.IsOutdated {
+	if r.Level() >= definition.LevelFloor {
 		return ""
 	}
 
@@ -49,11 +48,11 @@ func (p *Presence) upgradeAdvice(site string) string {
 		`agent's directory and restart the agent`, p.serverURL())
 }
 
-// remind returns ErrOutdated with a reason of drainIfOutdated, unless the agent has got that lately.
-func (st *sitePresence) remind(reason string) error {
-	if reason == "" || time.Since(st.reminded) < reminderGap {
+// remind returns ErrOutdated if the agent is outdated, and has not got that error lately.
+func (st *sitePresence) remind() error {
+	if st.outdated == "" || time.Since(st.reminded) < reminderGap {
 		return nil
 	}
 	st.reminded = time.Now()
-	return peer.NewError(ErrOutdated.Code, reason)
+	return peer.NewError(ErrOutdated.Code, st.outdated)
 }

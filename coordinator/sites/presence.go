@@ -51,11 +51,13 @@ type sitePresence struct {
 	offer         uint64           // number of the newest offer
 	grants        Grants
 	compared      time.Time // when its attempts were last compared with the state
-	reminded      time.Time // when the agent last got ErrOutdated
 
 	unconfirmed time.Time // when a lease was taken back that it had not confirmed; zero: it is trusted
 	ignored     int       // how often in a row that happened although it polled
 	lastIgnored time.Time
+
+	outdated string    // see drainIfOutdated
+	reminded time.Time // when the agent last got ErrOutdated
 
 	disputes map[string]*dispute // by the boot of the agent that was turned away
 }
@@ -136,10 +138,10 @@ func (p *Presence) StorePoll(name string, r siteapi.PollRequest, arrived time.Ti
 	if st.boot != r.Boot {
 		st.reminded = time.Time{}
 	}
-	outdated := p.drainIfOutdated(name, &r)
+	st.outdated = p.drainIfOutdated(name, &r)
 	st.boot, st.arrived, st.seen, st.poll = r.Boot, arrived, time.Now(), r
 	st.reported = arrived
-	return st.remind(outdated)
+	return st.remind()
 }
 
 // Poll returns the newest poll of a site that has polled since this process was started.
@@ -359,7 +361,7 @@ type Status struct {
 	Online       bool
 	LastSeen     time.Time
 	Version      string           // of the agent
-	IsOutdated   bool             // the agent gets no jobs until it is upgraded; Problem says how
+	Outdated     string           // that the agent is too old for new jobs, and how to upgrade it; or ""
 	Batch        string           // its batch system
 	Total, Free  siteapi.Capacity // Free: see queuestatus.FreeRoom
 	OpenAttempts int
@@ -386,8 +388,8 @@ func (p *Presence) Status(name string) Status {
 	queues := queuestatus.InUse(&st.poll)
 	return Status{
 		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Batch: st.poll.BatchSystem,
-		IsOutdated: st.poll.IsOutdated,
-		Total:      st.poll.Total, Problem: st.answers().Problem, Tags: st.poll.Tags,
+		Outdated: st.outdated,
+		Total:    st.poll.Total, Problem: st.answers().Problem, Tags: st.poll.Tags,
 		Free:      queuestatus.FreeRoom(st.free, queues, st.reportAge()),
 		ReportAge: st.reportAge(), queues: queues,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),

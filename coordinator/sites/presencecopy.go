@@ -32,6 +32,7 @@ type siteCopy struct {
 	Unconfirmed replica.Moment `json:",omitzero"`
 	Reported    replica.Moment `json:",omitzero"`
 	Ignored     int            `json:",omitzero"`
+	Outdated    string         `json:",omitzero"`
 }
 
 // Share lets other nodes copy the presence while this one leads. It returns a function that copies it from the leader at
@@ -76,7 +77,7 @@ func (p *Presence) copyOf(name string) siteCopy {
 	c := siteCopy{
 		Poll: st.poll, Free: st.free, Former: st.former, Waiting: st.waiting > 0, Ignored: st.ignored,
 		Seen: replica.Moment{Time: st.seen}, Unconfirmed: replica.Moment{Time: st.unconfirmed},
-		Reported: replica.Moment{Time: st.reported},
+		Reported: replica.Moment{Time: st.reported}, Outdated: st.outdated,
 	}
 	c.Poll.Attempts = nil
 	return c
@@ -93,14 +94,14 @@ func (p *Presence) storeCopies(copies map[string]json.RawMessage) error {
 		if err := json.Unmarshal(data, &c); err != nil {
 			return err
 		}
-		if c.Poll.Boot != "" && !c.Poll.IsOutdated { // a leader of an older release does not know the floor
-			p.drainIfOutdated(name, &c.Poll)
+		if c.Poll.Boot != "" && c.Outdated == "" { // a leader of an older release does not know the floor
+			c.Outdated = p.drainIfOutdated(name, &c.Poll)
 		}
 
 		st := p.change(name)
 		st.poll, st.free, st.former, st.waitsAtLeader = c.Poll, c.Free, c.Former, c.Waiting
 		st.seen, st.unconfirmed, st.ignored = c.Seen.Time, c.Unconfirmed.Time, c.Ignored
-		st.reported = c.Reported.Time
+		st.reported, st.outdated = c.Reported.Time, c.Outdated
 	}
 	return nil
 }

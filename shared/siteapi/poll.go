@@ -61,8 +61,6 @@ type PollRequest struct {
 	Drain        bool         `json:"drain,omitempty"`   // the site wants no new leases
 	Problem      string       `json:"problem,omitempty"` // with Drain: the reason, for people
 
-	// IsOutdated is set by the leader, together with Drain and Problem, if the agent is below definition.LevelFloor.
-	IsOutdated bool `json:"isOutdated,omitempty"`
 	// Unprotected is what a job can do with the site's key and policy, for operators. Empty: nothing, or not known.
 	Unprotected string `json:"unprotected,omitempty"`
 	// Software has the versions that the site's policy declares, by the names that definitions use.
