@@ -53,7 +53,7 @@ export async function sendResumably(address: string, file: File, watcher: Watche
     await sender.begin();
   } catch (error) {
     // A file that the user has already needs no space, which only its hash shows.
-    if (!(error instanceof Problem) || !["feature-level", "over-limit"].includes(error.code)) throw error;
+    if (!(error instanceof Problem) || error.code !== "over-limit") throw error;
     watcher.note(`${file.name} is sent in one request, which cannot be resumed.`);
     return file;
   }
