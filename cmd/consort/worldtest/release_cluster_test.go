@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"consort/coordinator/command"
+	"consort/coordinator/coordtest"
 	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -121,6 +123,9 @@ func (o *observatory) clusterStatus(node *standalone) (status userapi.Cluster) {
 // all work, so today's program applies the log that the release has written. Another one dies before its upgrade.
 func upgradeClusterBelowFloor(t *testing.T, release testenv.Release) {
 	o := newObservatory(t, release, clusterConfig(t))
+	if !o.isBelowFloor() {
+		o.beginBelowFloor()
+	}
 	first := o.standalone
 	dead := o.addNode()
 	behind := o.addNode()
@@ -170,6 +175,15 @@ func upgradeClusterBelowFloor(t *testing.T, release testenv.Release) {
 	o.wantExamples()
 	o.wantCounted(s.completed)
 	o.asOperator("cluster", "verify")
+}
+
+// beginBelowFloor gives the current release the level that it has on the day after its own upgrade.
+func (o *observatory) beginBelowFloor() {
+	backup := filepath.Join(o.dir, "empty.backup")
+	writeFile(o, backup, string(coordtest.BackupAtLevel(o, &command.FeatureLevel{Level: command.LevelFloor - 1})))
+	o.coordinator.stop()
+	o.must(os.RemoveAll(o.dataFolder()))
+	o.restore(backup)
 }
 
 // wantWaitingFor waits until a node refuses /readyz and a user's request, and names one of some nodes as the reason.

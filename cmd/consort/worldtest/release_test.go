@@ -31,7 +31,7 @@ func TestReleases(t *testing.T) {
 	}{
 		{"one node", current, all, upgradeOneNode, true},
 		{"rolling", current, current, upgradeNodeByNode, false},
-		{"old cluster", nil, older, upgradeClusterBelowFloor, false},
+		{"old cluster", current, all, upgradeClusterBelowFloor, false},
 		{"old agent", nil, older, upgradeAgentBelowFloor, false},
 		{"values", nil, all[:1], upgradeRoundedValues, false},
 		{"study", nil, all[1:], upgradeStudy, false},

@@ -1,18 +1,12 @@
 package nodestest
 
 import (
-	"bytes"
-	"errors"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"consort/coordinator"
 	"consort/coordinator/command"
 	"consort/coordinator/coordtest"
-	"consort/coordinator/pki"
-	"consort/coordinator/state"
-	"consort/shared/backupfile"
 )
 
 // TestLevelRisesAfterADay: a restart does not begin the day anew.
@@ -52,23 +46,10 @@ func TestLevelBelowFloorRisesAtOnce(t *testing.T) {
 	}
 }
 
-// folderOfLevel restores a backup such as the version of a level would have made. The first version stored no level.
+// folderOfLevel restores the backup of an empty cluster at a level.
 func folderOfLevel(t *testing.T, level *command.FeatureLevel) coordinator.Config {
-	cfg, keyDir := coordtest.NewConfig(t, simulated), t.TempDir()
-	noError(pki.EnsureHostKey(keyDir))
-	noError(pki.EnsureSecret(keyDir))
-	store := noError(state.Open(state.Config{Dir: filepath.Join(t.TempDir(), "state"), Logger: cfg.Logger}))
-	defer store.Close()
-	create := command.New("", &command.CreateCluster{ClusterId: "old", Authority: "https://old.example", Level: level})
-	create.TimeUs = time.Now().UnixMicro()
-	noError(store.ApplyBatch([]state.Entry{{Index: 1, Term: 1, Data: noError(command.Encode(create))}}))
-	snapshot := noError(store.Snapshot())
-	defer snapshot.Close()
-
-	var file bytes.Buffer
-	header := backupfile.Header{Cluster: "old", Keys: noError(pki.ReadLastingKeys(keyDir))}
-	w := noError(backupfile.NewWriter(&file, header, snapshot))
-	if err := errors.Join(w.Finish(), restoreInto(t.Context(), cfg, file.Bytes())); err != nil {
+	cfg := coordtest.NewConfig(t, simulated)
+	if err := restoreInto(t.Context(), cfg, coordtest.BackupAtLevel(t, level)); err != nil {
 		t.Fatal(err)
 	}
 	return cfg
