@@ -11,9 +11,11 @@ import (
 	"maps"
 	"net/http"
 	"net/http/cookiejar"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -113,6 +115,24 @@ func withoutCoordinatorVersion(answer string) string {
 		return answer[:at[0]] + answer[at[1]:]
 	}
 	return strings.Replace(answer, `"consort a8c13768"`, `"consort"`, 1) // in an RO-Crate
+}
+
+var usedBytes = regexp.MustCompile(`"usedBytes": ?(\d+)`)
+
+// chargeSeriesOnce applies the migration of quotas to the answers of the first release. That release has charged the
+// series of sunspots to ada for both jobs that use it.
+func (o *observatory) chargeSeriesOnce(a answers) {
+	series, err := os.Stat(sunspots)
+	o.must(err)
+	for _, question := range []string{"/api/v1/account", "ada usage -o json"} {
+		match := usedBytes.FindStringSubmatch(a[question])
+		if match == nil {
+			o.Fatalf("%s gives %s, want the used bytes", question, a[question])
+		}
+		used, err := strconv.ParseInt(match[1], 10, 64)
+		o.must(err)
+		a[question] = strings.Replace(a[question], match[0], fmt.Sprintf(`"usedBytes":%d`, used-series.Size()), 1)
+	}
 }
 
 // wantAnswers waits until all answers are the old ones. Some need the first reports of the sites.

@@ -81,6 +81,9 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 	backup := filepath.Join(o.dir, "consort.backup")
 	o.asOperator("cluster", "backup", backup)
 	before := o.oldAnswers(s.questions(o))
+	if release == testenv.Releases(t)[0] {
+		o.chargeSeriesOnce(before)
+	}
 	o.upgradeCoordinator(backup, before, before)
 	o.finish(s.running[0])
 
