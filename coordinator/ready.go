@@ -92,8 +92,8 @@ func (s *Server) enterOnce(ctx context.Context) error {
 	return err
 }
 
-// awaitFloor waits until the cluster has command.LevelFloor. The node serves no request and does no work of a leader
-// before that, so no service needs to know the lower levels.
+// awaitFloor waits until the cluster has command.LevelFloor. The node serves no request and starts no job before that,
+// so no service needs to know the lower levels.
 func (s *Server) awaitFloor(ctx context.Context) error {
 	defer s.belowFloor.Store(nil)
 	for {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"consort/coordinator/auth"
@@ -23,9 +24,20 @@ func (s *Service) ReachFloor(ctx context.Context) error {
 		return nil
 	}
 	if _, err := s.upgrade(ctx, change{By: auth.Principal{Name: command.PrincipalLeader}}); err != nil {
+		s.passToOlderNode(ctx)
 		return fmt.Errorf("%w: %v", ErrBelowFloor, err)
 	}
 	return nil
+}
+
+// passToOlderNode lets a node lead that is not upgraded yet, if this one leads. The older nodes still accept jobs, and
+// those would not start under a leader that is not ready.
+func (s *Service) passToOlderNode(ctx context.Context) {
+	if !s.cfg.Replica.Leading() {
+		return
+	}
+	isUpgraded := func(n node) bool { return n.Level >= s.cfg.Self.Level }
+	_ = s.passOn(ctx, slices.DeleteFunc(s.askAll(ctx), isUpgraded), "") // without such a node, this one continues
 }
 
 // Upgrade raises the feature level to that of the nodes' programs. Older programs cannot be used after that.

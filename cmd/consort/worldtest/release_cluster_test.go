@@ -132,6 +132,7 @@ func upgradeClusterBelowFloor(t *testing.T, release testenv.Release) {
 	o.lead(first)
 	firstID := o.clusterStatus(first).SeenBy
 	deadID := o.clusterStatus(dead).SeenBy
+	behindID := o.clusterStatus(behind).SeenBy
 
 	behind.coordinator.kill()
 	o.addUsers()
@@ -151,6 +152,18 @@ func upgradeClusterBelowFloor(t *testing.T, release testenv.Release) {
 	if strings.Contains(behind.coordinator.log.String(), "Installed remote snapshot") { // a message of hashicorp/raft
 		t.Error("the node that was off has got a snapshot, want it to apply the log")
 	}
+
+	t.Log("the waiting node gives the leadership back, so jobs still start")
+	eventually(t, "the waiting node has been the leader", func() error {
+		_, err := o.run(operatorToken, "", "cluster", "transfer", behindID)
+		if strings.Contains(behind.coordinator.log.String(), "entering leader state") { // a message of hashicorp/raft
+			return nil
+		}
+		return fmt.Errorf("it has not led; transfer: %v", err)
+	})
+	o.client = o.old.Consort
+	o.wantResult(o.submitAt("local", "gate"), "passed")
+	o.client = o.today.Consort
 
 	dead.coordinator.kill()
 	first.coordinator.stop()
