@@ -209,6 +209,9 @@ func (s *Service) askSite(ctx context.Context, r request, within time.Duration) 
 	if !s.cfg.Presence.IsOnline(r.Site) {
 		return siteapi.JobAnswer{}, refuse(ErrUnavailable, "the site %s is offline; try again later", r.Site)
 	}
+	if outdated := s.cfg.Presence.Status(r.Site).Outdated; outdated != "" {
+		return siteapi.JobAnswer{}, refuse(ErrUnavailable, "the site %s cannot show a running job: %s", r.Site, outdated)
+	}
 
 	q.ID = rand.Text()
 	answer, err := s.cfg.Questions.Ask(ctx, r.Site, q.ID, q, within)

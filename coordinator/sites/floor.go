@@ -14,11 +14,7 @@ import (
 // An agent below definition.LevelFloor is drained, and not refused. If its polls failed, its site would be silent, and
 // the jobs that run there would be given up.
 
-// ErrOutdated answers a poll of such an agent now and then. The agent logs the error and polls again, which is the only
-// way to reach its administrator.
-var ErrOutdated = peer.NewError("outdated", "the site's agent is too old for new jobs")
-
-// reminderGap is the time between two ErrOutdated for one agent.
+// reminderGap is the time between two reminders for one agent; see remind.
 const reminderGap = 10 * time.Minute
 
 // drainIfOutdated closes the poll of an agent below the floor to new jobs. It returns the reason, or "".
@@ -30,7 +26,7 @@ func (p *Presence) drainIfOutdated(site string, r *siteapi.PollRequest) string {
 	// All other answers about the site are those that will hold after the upgrade.
 	r.Capabilities.Features = slices.Concat(r.Capabilities.Features, siteapi.FeatureLevels(definition.LevelFloor))
 
-	reason := ErrOutdated.Error() + "; " + p.upgradeAdvice(site)
+	reason := "the site's agent is too old for new jobs; " + p.upgradeAdvice(site)
 	r.Drain = true
 	if r.Problem == "" {
 		r.Problem = reason
@@ -48,11 +44,12 @@ func (p *Presence) upgradeAdvice(site string) string {
 		`agent's directory and restart the agent`, p.serverURL())
 }
 
-// remind returns ErrOutdated if the agent is outdated, and has not got that error lately.
+// remind fails a poll of an outdated agent now and then. The agent logs the error, which is the only way to reach its
+// administrator. It has the code of ErrDisputed, which all nodes pass on, and after which the agent soon polls again.
 func (st *sitePresence) remind() error {
 	if st.outdated == "" || time.Since(st.reminded) < reminderGap {
 		return nil
 	}
 	st.reminded = time.Now()
-	return peer.NewError(ErrOutdated.Code, st.outdated)
+	return peer.NewError(ErrDisputed.Code, st.outdated)
 }

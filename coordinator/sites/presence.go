@@ -57,7 +57,7 @@ type sitePresence struct {
 	lastIgnored time.Time
 
 	outdated string    // see drainIfOutdated
-	reminded time.Time // when the agent last got ErrOutdated
+	reminded time.Time // see remind
 
 	disputes map[string]*dispute // by the boot of the agent that was turned away
 }
@@ -121,7 +121,8 @@ func (p *Presence) change(name string) *sitePresence {
 func (p *Presence) Version() uint64 { return p.version.Load() }
 
 // StorePoll stores a poll of the agent that works for a site. Other agents get ErrDisputed or ErrReplaced. arrived is
-// when the poll reached a node: a new leader gets waiting polls in any order. After ErrOutdated, the poll is stored too.
+// when the poll reached a node: a new leader gets waiting polls in any order. An outdated agent can get
+// ErrDisputed although its poll is stored.
 func (p *Presence) StorePoll(name string, r siteapi.PollRequest, arrived time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

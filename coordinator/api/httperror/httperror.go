@@ -97,7 +97,6 @@ var rules = []rule{
 	{siteapi.ErrBadToken, http.StatusUnauthorized, siteapi.CodeRefused},
 	{sites.ErrRefused, http.StatusForbidden, siteapi.CodeRefused},
 	{sites.ErrProtocol, http.StatusBadRequest, siteapi.CodeProtocol},
-	{sites.ErrOutdated, http.StatusBadRequest, siteapi.CodeProtocol},
 	{sites.ErrDisputed, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{sites.ErrReplaced, http.StatusConflict, siteapi.CodeStale},
 	{command.ErrStale, http.StatusConflict, siteapi.CodeStale},

@@ -19,11 +19,11 @@ func outdate(r *siteapi.PollRequest) {
 }
 
 // wantReminder sends a poll that must fail with an error which the agent logs and survives.
-func wantReminder(t *testing.T, site *coordtest.Site, command string, at ...siteapi.AttemptInfo) {
+func wantReminder(t testing.TB, site *coordtest.Site, command string, at ...siteapi.AttemptInfo) {
 	t.Helper()
 	_, refusal := site.Call(siteapi.PollPath, site.PollRequest(1, 0, at...), nil)
-	if refusal == nil || refusal.Code != siteapi.CodeProtocol || !strings.Contains(refusal.Message, command) {
-		t.Fatalf("the poll got the error %+v, want the code %q and the command %q", refusal, siteapi.CodeProtocol, command)
+	if refusal == nil || refusal.Code != siteapi.CodeBusy || !strings.Contains(refusal.Message, command) {
+		t.Fatalf("the poll got the error %+v, want the code %q and the command %q", refusal, siteapi.CodeBusy, command)
 	}
 }
 
@@ -50,6 +50,10 @@ func TestOutdatedAgentIsDrained(t *testing.T) {
 		for _, path := range []string{"/api/v1/sites", "/api/v1/attention", "/admin"} {
 			coordtest.CheckHas(t, w.GetAs(coordtest.Operator, path).Text(), command)
 		}
+
+		first.Report("running")
+		files := w.Want(http.StatusConflict, w.Get("/api/v1/jobs/"+first.Job+"/files"))
+		coordtest.CheckHas(t, files.Text(), command)
 
 		w.Want(http.StatusSeeOther, w.Do(coordtest.Form(aborted+"/phase", "PHASE", "ABORT")))
 		cancel := w.Site.Poll(1, 0, running...).Cancel
