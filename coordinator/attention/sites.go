@@ -111,7 +111,8 @@ func blockedLines(site string, status *sites.Status) []userapi.Attention {
 	case status.Outdated != "":
 		line.Kind, line.Link = kindSiteAgent, "/help/sites/daily#upgrade-the-agent"
 		line.Title = fmt.Sprintf("site %s takes no jobs: its agent has the old version %s", site, oneLine(status.Version))
-		line.Effect = "Jobs that are already at the site finish. " + goElsewhere
+		line.Effect = "Jobs that are already at the site finish, those with checkpoints only their current part. " +
+			goElsewhere
 		line.Action = "Tell the site's administrator that " + status.Outdated + "."
 	case status.Problem == siteapi.ProblemDiskFull:
 		line.Kind, line.Title = kindSiteDisk, fmt.Sprintf("the disk of site %s is full", site)

@@ -93,7 +93,10 @@ func (s *Service) recallNotes(r *state.Sweep) ([]string, error) {
 	var notes []string
 	for _, site := range slices.Sorted(maps.Keys(rowsAt)) {
 		format := "recalling %s from site %s; any row that has already started there will finish"
-		if !s.cfg.SiteStatus(site).Online {
+		switch status := s.cfg.SiteStatus(site); {
+		case status.Outdated != "":
+			format = "%s at site %s may still run, because the site's agent needs an upgrade"
+		case !status.Online:
 			format = "%s at site %s may still run, because the site is offline and cannot give jobs back"
 		}
 		notes = append(notes, fmt.Sprintf(format, count(rowsAt[site], "row"), site))

@@ -140,6 +140,15 @@ func TestPauseTakesOnlyReturnedRows(t *testing.T) {
 	})
 }
 
+func TestPauseAtOutdatedAgent(t *testing.T) {
+	withScan(t, func(w *scanWorld) {
+		w.Site.ChangePoll = outdate
+		wantReminder(w.T, w.Site, "install.sh", w.waiting()...)
+		w.post(http.StatusNoContent, "/s/pause", "{}")
+		w.wantNote("3 rows at site paris may still run", "needs an upgrade")
+	})
+}
+
 func TestPauseTakesUnconfirmedLeaseBack(t *testing.T) {
 	withScan(t, func(w *scanWorld) {
 		lease := w.Site.Poll(1, 5, w.waiting()...).Leases[0]
