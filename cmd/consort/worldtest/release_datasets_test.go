@@ -2,9 +2,9 @@ package worldtest
 
 import "consort/shared/uws"
 
-// sharedStores are two arrays whose tasks each write one chunk of a Zarr store. The first task of each has completed, and the
-// second has failed. One array is merged by the client, from the marks in its results. The other one is merged at the
-// personal site, which has noted the owner of the store.
+// sharedStores are two arrays whose tasks each write one chunk of a Zarr store. The first task of each has completed,
+// and the second has failed. One array is merged by the client, from the marks in its results. The other one is merged
+// at the personal site, which has noted the owner of the store.
 type sharedStores struct{}
 
 const (

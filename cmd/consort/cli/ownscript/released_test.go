@@ -57,6 +57,7 @@ func TestDefinitionsOfRelease(t *testing.T) {
 	inCopy := sbatch.Option{Name: "chdir", Value: "data"}
 	export := sbatch.Option{Name: "export", Value: "ALL,TARGET,SEED=42"}
 	afterOther := sbatch.Option{Name: "dependency", Value: "afterok:4711"}
+	shell := fixedShell{}
 	key := fixedKey(t)
 
 	for name, c := range map[string]Command{
@@ -77,8 +78,8 @@ func TestDefinitionsOfRelease(t *testing.T) {
 		"array-in-place": {Words: job, Account: slurmAccount(), Sbatch: []sbatch.Option{array, inPlace}},
 
 		"streams":        {Words: fit, StdinFile: "data/a.txt", StdoutFile: "table.txt"},
-		"shell":          {Words: job, Account: loginNodeAccount(), Shell: fixedShell{}, Sbatch: []sbatch.Option{inPlace, export}},
-		"slurm-array":    {Words: job, Account: loginNodeAccount(), Shell: fixedShell{}, Sbatch: []sbatch.Option{array, inPlace}},
+		"shell":          {Words: job, Account: loginNodeAccount(), Shell: shell, Sbatch: []sbatch.Option{inPlace, export}},
+		"slurm-array":    {Words: job, Account: loginNodeAccount(), Shell: shell, Sbatch: []sbatch.Option{array, inPlace}},
 		"dependency":     {Words: job, Account: loginNodeAccount(), Sbatch: []sbatch.Option{inPlace, afterOther}},
 		"array-for-site": {Words: job, Account: loginNodeAccount(), Sbatch: []sbatch.Option{array}, Results: "tycho:/data/out"},
 	} {
