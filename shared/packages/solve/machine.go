@@ -85,8 +85,8 @@ func (p *Project) cudaFor(e *packages.Environment) string {
 
 var ofCUDA = lazyregexp.New(`(?i)cuda|^nvidia|^cupy|\+cu\d`)
 
-// warnIfNoCUDA is for a job with GPUs.
-func (p *Project) warnIfNoCUDA() {
+// warnIfNoCUDA is for a job with GPUs. wasAsked means that the lock was solved for CUDA.
+func (p *Project) warnIfNoCUDA(wasAsked bool) {
 	var forCPU []string
 	for _, pkg := range p.Bundle.Definition.Lock.All() {
 		if pkg.Kind == packages.Image || ofCUDA.MatchString(pkg.Name+" "+pkg.Version+" "+pkg.Build) {
@@ -97,7 +97,11 @@ func (p *Project) warnIfNoCUDA() {
 		}
 	}
 
-	if forCPU != nil {
+	switch {
+	case !wasAsked:
+		p.warnf("Warning: the job asks for GPUs, but its lock file was made without CUDA. To get the CUDA builds of " +
+			"its packages, add --update-packages once.")
+	case forCPU != nil:
 		p.warnf("Warning: the job asks for GPUs, but gets %s without CUDA. Name the CUDA variant in the dependency "+
 			"list, such as jax[cuda12], or set CONDA_OVERRIDE_CUDA to the version of the site's driver and add "+
 			"--update-packages.", strings.Join(forCPU, ", "))

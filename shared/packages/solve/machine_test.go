@@ -113,11 +113,12 @@ func TestJobWithGPUsGetsCUDA(t *testing.T) {
 	a.wantStep("environment.yml", with("11"), new(Update), "net=1=cpu_0", "gets net without CUDA")
 
 	a.cache = t.TempDir()
-	stored := a.step(".", "environment.yml")
-	a.lockStep(stored)
-	if err := os.Rename(stored.lastUsePath(false), stored.lastUsePath(true)); err != nil { // one lock was for all jobs
+	older := a.step(".", "environment.yml")
+	a.lockStep(older)
+	if err := os.Remove(older.sharedPath() + cpuMark); err != nil { // earlier releases have written none
 		t.Fatal(err)
 	}
-	a.wantStep("environment.yml", with("12"), nil, "net=1=cuda12_0", "!Warning")
+	a.wantStep("environment.yml", with("12"), nil, "net=1=cpu_0", "made without CUDA", "--update-packages")
+	a.wantStep("environment.yml", with("12"), new(Update), "net=1=cuda12_0", "!Warning")
 	a.wantStep("environment.yml", with("12"), nil, "net=1=cuda12_0", "!Choosing")
 }

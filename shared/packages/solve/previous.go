@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"consort/shared/atomicfile"
 	"consort/shared/packages"
@@ -13,13 +12,10 @@ import (
 // A script's lock is found by the content of its list. So that an edit of the list keeps the other versions, the cache
 // also notes which lock each file with a list has used last.
 
-// strategy returns the user's choice of how uv picks versions, or "". uv keeps no versions of another strategy.
-func strategy() string { return os.Getenv("UV_RESOLUTION") + os.Getenv("UV_PRERELEASE") }
-
 func (p *Project) lastUsePath(cuda bool) string {
 	key := []any{p.realPath(p.Bundle.Definition.Packages.From), p.Bundle.Definition.Packages.Platforms, cuda}
-	if strategy() != "" {
-		key = append(key, strategy())
+	if strategy := os.Getenv("UV_RESOLUTION") + os.Getenv("UV_PRERELEASE"); strategy != "" {
+		key = append(key, strategy) // uv does not keep the versions of another strategy either
 	}
 	return filepath.Join(p.Cache, "locks", packages.Fingerprint(key)+".last")
 }
@@ -33,22 +29,23 @@ func (p *Project) noteUse(path string) error {
 	return atomicfile.Write(note, []byte(filepath.Base(path)), 0o600)
 }
 
+func (p *Project) lastUsed(cuda bool) *packages.Lock {
+	name, _ := os.ReadFile(p.lastUsePath(cuda)) // there is none for a new list
+	return readLock(filepath.Join(p.Cache, "locks", filepath.Base(string(name))))
+}
+
 // previousLock returns the lock whose versions a new lock keeps, or nil. A lock for GPUs starts from the versions
 // without GPUs, and the other way round.
 func (p *Project) previousLock() *packages.Lock {
 	if p.Bundle.Definition.Packages.Image != "" {
 		return nil
 	}
-	hasGPUs := p.CUDA != ""
-	for _, cuda := range []bool{hasGPUs, !hasGPUs} {
-		name, _ := os.ReadFile(p.lastUsePath(cuda)) // there is none for a new list
-		path := filepath.Join(p.Cache, "locks", filepath.Base(string(name)))
-		if lock := readLock(path); lock != nil {
-			p.keepsOnlyVersions = strings.HasSuffix(path, cudaEnding) != hasGPUs
-			return lock
-		}
+	if lock := p.lastUsed(p.CUDA != ""); lock != nil {
+		return lock
 	}
-	return nil
+	other := p.lastUsed(p.CUDA == "")
+	p.keepsOnlyVersions = other != nil
+	return other
 }
 
 // changedVersions describes the packages that two locks have in different versions. old may be nil. Without an update,

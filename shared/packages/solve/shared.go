@@ -31,7 +31,10 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	p.paths = map[string]string{}
 	p.findEditables()
 
-	path := p.pathWithUV(p.sharedPath())
+	path, err := p.pathWithUV(p.sharedPath())
+	if err != nil {
+		return err
+	}
 	turn, err := p.waitForTurn(ctx, path)
 	if err != nil {
 		return err
@@ -42,17 +45,15 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 		return p.setImportPaths(ctx)
 	}
 
-	if p.CUDA != "" {
-		path = strings.TrimSuffix(path, ".lock") + cudaEnding
-	}
-	if err := p.useShared(ctx, path); err != nil {
+	ownPath := p.pathForMachine(path)
+	if err := p.useShared(ctx, ownPath); err != nil {
 		return err
 	}
-	if err := p.noteUse(path); err != nil {
+	if err := p.noteUse(ownPath); err != nil {
 		return err
 	}
 	if p.CUDA != "" {
-		p.warnIfNoCUDA()
+		p.warnIfNoCUDA(ownPath != path)
 	}
 	p.warnOfOtherBuilds()
 	if err := p.addExtra(ctx); err != nil {
@@ -61,8 +62,26 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	return p.setImportPaths(ctx)
 }
 
-// cudaEnding ends the name of the lock for jobs with GPUs.
+// cpuMark ends the name of an empty file next to a lock that only jobs without GPUs use. Earlier releases gave their
+// locks to all jobs.
+const cpuMark = ".cpu"
+
 const cudaEnding = "-cuda.lock"
+
+// pathForMachine returns the place of the lock for this job. Jobs with GPUs have a lock of their own, but keep an older
+// one until the user asks for an update. They then leave it to the other jobs.
+func (p *Project) pathForMachine(shared string) string {
+	withCUDA := strings.TrimSuffix(shared, ".lock") + cudaEnding
+	isOlder := func(path string) bool { return readReleased(path) != nil && !exists(path+cpuMark) }
+	hasOlder := slices.ContainsFunc(append(p.releasedPaths(), shared), isOlder)
+	if p.CUDA != "" && (exists(withCUDA) || p.update != nil || !hasOlder) {
+		return withCUDA
+	}
+	if p.CUDA == "" && !hasOlder && !exists(shared+cpuMark) {
+		_ = os.WriteFile(shared+cpuMark, nil, 0o600) // otherwise a job with GPUs gets a warning
+	}
+	return shared
+}
 
 func (p *Project) cachedLock(key any) string {
 	return filepath.Join(p.Cache, "locks", packages.Fingerprint(key)+".lock")
@@ -87,9 +106,9 @@ func (p *Project) sharedPath() string {
 	})
 }
 
-// formerPaths returns where a stored cache can have a lock of the list. sharedPath once had it for all jobs, also with
-// GPUs or uv. Before that, the place depended on the working directory: this one, the list's folder, or one above it.
-func (p *Project) formerPaths() []string {
+// releasedPaths returns where earlier releases kept the locks of the list: first for this working directory, then for
+// the list's folder and those above it in the project.
+func (p *Project) releasedPaths() []string {
 	table := *p.Bundle.Definition.Packages
 	pathFor := func(dir string, list *wanted.List) string {
 		key := append([]string{table.Fingerprint(), list.From}, list.Options...)
@@ -99,7 +118,7 @@ func (p *Project) formerPaths() []string {
 		return p.cachedLock(key)
 	}
 
-	paths := []string{p.sharedPath(), pathFor(p.path("."), p.list)}
+	paths := []string{pathFor(p.path("."), p.list)}
 	file := p.path(table.From)
 	for dir := filepath.Dir(file); ; dir = filepath.Dir(dir) {
 		table.From = relative(dir, file)
@@ -164,11 +183,18 @@ func (p *Project) useEarlier(ctx context.Context) bool {
 
 // isOwn reports whether the lock of Earlier was made here. It comes from a server, and the user will sign it.
 func (p *Project) isOwn(lock *packages.Lock) bool {
-	isSame := func(path string) bool {
-		cached := readLock(path)
-		return cached != nil && bytes.Equal(p.lockText(cached), lock.Text())
+	cached := readLock(p.releasedPaths()[0]) // useShared finds the newer locks
+	return p.IsEarlierOwn || cached != nil && bytes.Equal(cached.Text(), lock.Text())
+}
+
+// supersededMark ends the name of an empty file next to a released lock that only stored sweeps still use.
+const supersededMark = ".superseded"
+
+func readReleased(path string) *packages.Lock {
+	if exists(path + supersededMark) {
+		return nil
 	}
-	return p.IsEarlierOwn || slices.ContainsFunc(p.formerPaths(), isSame) // useShared finds the other locks
+	return readLock(path)
 }
 
 // useUnchanged takes a lock under the rules with which it was made. It reports false if the lock is outdated.
@@ -194,9 +220,45 @@ func (p *Project) useUnchanged(ctx context.Context, lock *packages.Lock) bool {
 
 // useShared takes the lock at path, and makes or renews it if necessary.
 func (p *Project) useShared(ctx context.Context, path string) error {
-	lock := readLock(path)
+	released := p.releasedPaths()
+	shared := readLock(path)
+	if strings.HasSuffix(path, cudaEnding) {
+		return p.useOrRenew(ctx, shared, path)
+	}
+	if p.keepsOwnVersions(ctx, readReleased(released[0]), shared) {
+		p.Note("This command keeps its earlier lock file, which differs from the lock file of the project's other " +
+			"steps. To give all steps the same package versions, add --update-packages once.")
+		return nil
+	}
+	if shared == nil && p.update == nil {
+		for _, file := range released {
+			if lock := readReleased(file); lock != nil {
+				return p.adopt(ctx, lock, path)
+			}
+		}
+	}
+
+	if err := p.useOrRenew(ctx, shared, path); err != nil || p.update == nil {
+		return err
+	}
+	for _, file := range released {
+		if !exists(file) {
+			continue
+		}
+		if err := os.WriteFile(file+supersededMark, nil, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// useOrRenew takes the lock that is at path. If that lock is nil or outdated, it makes one with the same versions.
+func (p *Project) useOrRenew(ctx context.Context, lock *packages.Lock, path string) error {
 	if lock == nil {
-		return p.makeShared(ctx, path)
+		if err := p.useLock(p.previousLock()); err != nil {
+			return err
+		}
+		return p.renew(ctx, path)
 	}
 
 	if err := p.useLock(lock); err != nil {
@@ -210,36 +272,31 @@ func (p *Project) useShared(ctx context.Context, path string) error {
 	return p.renew(ctx, path)
 }
 
-// makeShared fills an empty place with a lock that keeps the versions which the list has had.
-func (p *Project) makeShared(ctx context.Context, path string) error {
-	previous := p.previousLock()
-	if previous == nil && p.update == nil && strategy() == "" {
-		var from string
-		previous, from = p.formerLock()
-		p.keepsOnlyVersions = previous != nil && p.CUDA != ""
-
-		needsOnlyList := p.CUDA == "" && p.Python == "" && p.list.UV == nil && len(p.editables) == 0
-		// A lock at sharedPath can also be the current one of commands with other settings.
-		mayCopy := previous != nil && needsOnlyList && from != p.sharedPath()
-		if mayCopy && p.useUnchanged(ctx, previous) {
-			return atomicfile.Write(path, previous.Text(), 0o644)
-		}
+// keepsOwnVersions is for a list that an earlier release has locked twice, with different results.
+func (p *Project) keepsOwnVersions(ctx context.Context, own, shared *packages.Lock) bool {
+	if own == nil || shared == nil || slices.Equal(own.All(), shared.All()) {
+		return false
 	}
-
-	if err := p.useLock(previous); err != nil {
-		return err
-	}
-	return p.renew(ctx, path)
+	asksForChange := p.update != nil || p.Python != "" || len(p.editables) > 0
+	return !asksForChange && p.useUnchanged(ctx, own)
 }
 
-// formerLock returns the first lock in formerPaths, or nil.
-func (p *Project) formerLock() (_ *packages.Lock, path string) {
-	for _, path := range p.formerPaths() {
-		if lock := readLock(path); lock != nil {
-			return lock, path
-		}
+// adopt makes the shared lock from a lock of an earlier release, which knew no stated Python and no editable package.
+func (p *Project) adopt(ctx context.Context, lock *packages.Lock, path string) error {
+	if p.Python == "" && len(p.editables) == 0 && p.useUnchanged(ctx, lock) {
+		return atomicfile.Write(path, lock.Text(), 0o644)
 	}
-	return nil, ""
+	if err := p.useLock(lock); err != nil {
+		return err
+	}
+
+	err := p.renew(ctx, path)
+	if err != nil && ctx.Err() == nil && p.useUnchanged(ctx, lock) {
+		p.notef("Warning: using the earlier lock file, with %s, because it cannot be updated: %v",
+			pythonOf(&lock.Environments[0]), err)
+		return nil
+	}
+	return err
 }
 
 // readLock returns nil for a missing or damaged lock, which is then made again.
@@ -249,21 +306,17 @@ func readLock(path string) *packages.Lock {
 	return lock
 }
 
-// lockText returns a lock as this command needs it. Its first lines depend on the path by which the list is reached.
-func (p *Project) lockText(lock *packages.Lock) []byte {
-	own := *lock
-	own.Table = p.Bundle.Definition.Packages.Fingerprint()
-	own.From = p.list.From
-	return own.Text()
-}
-
-// useLock puts a lock into the Bundle, unless it is nil.
+// useLock puts a lock into the Bundle, unless it is nil. Its first lines depend on the path by which the list is reached.
 func (p *Project) useLock(lock *packages.Lock) error {
 	if lock == nil {
 		return nil
 	}
+	own := *lock
+	own.Table = p.Bundle.Definition.Packages.Fingerprint()
+	own.From = p.list.From
+
 	files := p.Bundle.Contents()
-	files[packages.LockFile] = p.lockText(lock)
+	files[packages.LockFile] = own.Text()
 	locked, err := definition.FromFiles(files)
 	p.Bundle = cmp.Or(locked, p.Bundle)
 	return err

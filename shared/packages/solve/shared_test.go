@@ -81,13 +81,11 @@ func TestStoredLocksStay(t *testing.T) {
 	want("a new step", a.step("scripts", "../env/r.txt"), []byte("3.13.1"), "")
 	first := a.step(".", "env/r.txt")
 	want("the first step", first, top, "")
-	want("a step that had another lock", a.step("a/b", "../../env/r.txt"), []byte("3.13.1"), "")
+	want("a step with its own lock", a.step("a/b", "../../env/r.txt"), other, "--update-packages")
 
 	stated := a.step(".", "env/r.txt")
 	stated.Python = "3.12"
-	if err := stated.LockInCache(t.Context(), nil); !errors.Is(err, ErrNoMicromamba) {
-		t.Errorf("a project that states another Python gives %v, want that it needs the solver", err)
-	}
+	want("a project that states another Python", stated, top, "cannot be updated")
 
 	forged := a.step(".", "env/r.txt")
 	lock, _ := packages.ParseLock(other)
@@ -98,7 +96,9 @@ func TestStoredLocksStay(t *testing.T) {
 	sweep.Earlier = forged.Bundle
 	want("a sweep whose lock the server has replaced", sweep, top, "")
 
-	a.write(first.pathWithUV(first.sharedPath()), string(other))
+	shared, _ := first.pathWithUV(first.sharedPath())
+	a.write(shared, string(other))
+	a.write(first.releasedPaths()[0]+supersededMark, "")
 	want("a step after an update", a.step(".", "env/r.txt"), []byte("3.13.2"), "")
 	sweep = a.step(".", "env/r.txt")
 	sweep.Earlier = first.Bundle

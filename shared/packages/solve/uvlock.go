@@ -211,22 +211,51 @@ func (p *Project) fetchExported(
 	return slices.DeleteFunc(missing, func(pkg packages.Package) bool { return p.has(pkg.SHA256) }), nil
 }
 
+// newMark ends the name of an empty file next to a cached lock that was not made by a release without UVProject.
+const newMark = ".new"
+
 // pathWithUV returns the place of the list's lock in the cache, given the place for its entries alone. The entries do
-// not show uv's settings, or the files that uv has locked, so these have a lock of their own.
-func (p *Project) pathWithUV(ofEntries string) string {
+// not show uv's settings, or the files that uv has locked, so these have a lock of their own. But earlier releases have
+// only solved the entries, and their lock stays in use until uv's files change.
+func (p *Project) pathWithUV(ofEntries string) (string, error) {
 	project := p.list.UV
 	settings := p.solverSettings()
-	if project == nil && (settings == nil || len(p.list.Pip) == 0) {
-		return ofEntries
+	isPlain := project == nil && (settings == nil || len(p.list.Pip) == 0)
+	if isPlain && exists(ofEntries) {
+		return ofEntries, nil
 	}
-	if project == nil {
-		return p.cachedLock([]any{filepath.Base(ofEntries), packages.Fingerprint(settings)})
+	if isPlain {
+		return ofEntries, writeInCache(ofEntries+newMark, "")
 	}
 
-	file, lock := p.uvPaths()
-	sum, _, _ := hashFile(lock) // a script may have none
-	state := packages.Fingerprint([]any{sum, project.Settings, settings})
-	return p.cachedLock([]any{filepath.Base(ofEntries), file, state, project.Options})
+	file, lock := p.realPath(p.Bundle.Definition.Packages.From), ""
+	state := packages.Fingerprint(settings)
+	own := p.cachedLock([]any{filepath.Base(ofEntries), state})
+	if project != nil {
+		file, lock = p.uvPaths()
+		sum, _, _ := hashFile(lock) // a script may have none
+		state = packages.Fingerprint([]any{sum, project.Settings, settings})
+		own = p.cachedLock([]any{filepath.Base(ofEntries), file, state, project.Options})
+	}
+	earlier := readLock(ofEntries)
+	if p.update != nil || exists(own) || earlier == nil || exists(ofEntries+newMark) {
+		return own, nil
+	}
+
+	firstSeen := ofEntries + "." + packages.Fingerprint(file)
+	if seen, err := os.ReadFile(firstSeen); err == nil && string(seen) != state {
+		return own, nil
+	}
+	text, _ := os.ReadFile(lock)
+	for _, pkg := range earlier.All() {
+		isOther := !strings.Contains(string(text), pkg.SHA256) && !strings.Contains(string(text), `path = "`+pkg.File)
+		if pkg.Channel == fromIndex && isOther && len(text) > 0 {
+			p.warnf("Warning: the existing lock file is kept, although its %s is not in %s. To use the files of %[2]s, "+
+				"add --update-packages.", pkg.File, project.Lock)
+			break
+		}
+	}
+	return ofEntries, writeInCache(firstSeen, state)
 }
 
 func writeInCache(path, text string) error {

@@ -175,7 +175,7 @@ func TestOnlyListedArchivesAreOfIndex(t *testing.T) {
 	}
 }
 
-func TestStoredLockDoesNotOverrideUVLock(t *testing.T) {
+func TestEarlierLockStaysUntilUVLockChanges(t *testing.T) {
 	t.Setenv("PATH", "")
 	t.Setenv("MAMBA_EXE", "")
 	t.Setenv(mirrorVariable, "file:///nowhere")
@@ -187,13 +187,11 @@ func TestStoredLockDoesNotOverrideUVLock(t *testing.T) {
 	p.list, _ = p.readList()
 	a.write(p.sharedPath(), string(earlier))
 
-	if err := p.LockInCache(t.Context(), nil); err == nil {
-		t.Error("a new job got the stored lock, want that it needs the solver for fit.py.lock")
+	if got, _ := a.lockStep(p); !bytes.Equal(got, earlier) {
+		t.Errorf("got %s, want the earlier lock", got)
 	}
-
-	sweep := a.step(".", "fit.py")
-	sweep.Earlier = p.Bundle
-	if got, _ := a.lockStep(sweep); !bytes.Equal(got, earlier) {
-		t.Errorf("a stored sweep got %s, want its lock", got)
+	a.write(a.dir+"/fit.py.lock", "version = 1\nrevision = 3")
+	if path, err := p.pathWithUV(p.sharedPath()); err != nil || path == p.sharedPath() {
+		t.Errorf("got %s (%v), want another lock after a change of fit.py.lock", path, err)
 	}
 }
