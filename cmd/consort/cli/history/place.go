@@ -178,6 +178,7 @@ func (r *Record) move(file string, e *entry, renames []rename) error {
 	}
 
 	s.Place = Place{h.Project, r.identitiesOf(h.Project), h.Alias}
+	s.original = h.Original
 	r.takeBody(s, b)
 	return r.rewrite(s)
 }

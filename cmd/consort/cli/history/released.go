@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -9,32 +10,40 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/project"
+	"consort/shared/delivery"
 	"consort/shared/script"
 )
 
-// This file reads the three kinds of record that releases before the directory "records" have stored. Each file is copied
-// into today's format once, and so is bound to the directory that its project has at that time.
+// This file reads the three kinds of record that released clients keep. Each file is copied into today's format when it
+// is new, and so is bound to the directory that its project has at that time. The originals are never changed.
 //
 //   - history/HASH.json has a head, a Step and its Inputs.
 //   - runs/ID.json has the origin of a job or a sweep.
 //   - produced/HASH.json has the Produced of a project.
 
-// copyReleased copies the files that have no copy yet. It never changes the originals.
+// copyReleased copies a file again if an older client has changed it. head.Original has the hash that shows this.
 func (r *Record) copyReleased() (err error) {
 	for dir, read := range map[string]func(string, time.Time) (*Step, error){"history": r.releasedStep, "produced": releasedProducts} {
 		originals, problem := listFiles(filepath.Join(r.stateDir, dir))
 		err = errors.Join(err, problem)
 		for file, saved := range originals {
-			if r.entries[file] != nil {
+			copied := cmp.Or(r.entries[file], new(entry))
+			if !saved.After(copied.saved) {
+				continue
+			}
+			path := filepath.Join(r.stateDir, dir, file)
+			hash := delivery.Hash(context.Background(), path)
+			if hash == copied.Original && hash != "" {
 				continue
 			}
 
-			s, problem := read(filepath.Join(r.stateDir, dir, file), saved)
+			s, problem := read(path, saved)
 			err = errors.Join(err, problem)
 			if problem == nil && s.Dir != "" {
 				top := cmp.Or(s.Project, project.Of(s.Dir))
 				s.Place = Place{top, r.lastIdentities(top), aliasPrefix + s.Dir}
 				s.file = file
+				s.original = hash
 				_ = r.rewrite(s) // the next command copies it again
 			}
 		}
@@ -42,7 +51,7 @@ func (r *Record) copyReleased() (err error) {
 	return err
 }
 
-// lastIdentities is identitiesOf for a project that may have been renamed since the original was written.
+// lastIdentities is identitiesOf for a project that may have been renamed since an older client last used it.
 func (r *Record) lastIdentities(top string) []string {
 	if r.identityOf(top) == "" {
 		for _, e := range r.entries {
@@ -112,7 +121,7 @@ func releasedProducts(path string, saved time.Time) (*Step, error) {
 		Produced
 	}
 	err := readFile(path, &stored)
-	for local, f := range stored.Files { // a step can have the same file, and either can be the newer one
+	for local, f := range stored.Files { // an older client can still be in use, so either record can be the newer one
 		if info, err := os.Stat(local); err == nil {
 			f.Delivered = min(saved.UnixNano(), info.ModTime().UnixNano())
 			stored.Files[local] = f
@@ -124,7 +133,7 @@ func releasedProducts(path string, saved time.Time) (*Step, error) {
 	}, err
 }
 
-// addOlderSteps adds the files of a directory, or above it, that were recorded without their steps.
+// addOlderSteps adds the files that clients without a history have delivered in a directory or above it.
 func (r *Record) addOlderSteps(here string) {
 	older := map[string]*Step{}
 	for _, all := range r.matching(func(e *entry) bool { return e.Kind == olderProducts && !e.isLost && IsWithin(here, e.Dir) }) {

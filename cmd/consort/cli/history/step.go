@@ -78,8 +78,8 @@ type Step struct {
 	// Produced has what the step adds to Record.Produced. Its files are the Outputs with a Grant.
 	Produced Produced `json:"produced,omitzero"`
 
-	file   string // see head
-	damage error  // of its body
+	file, original string // see head
+	damage         error  // of its body
 }
 
 // Option is an option of "consort run".

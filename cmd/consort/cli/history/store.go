@@ -22,12 +22,13 @@ import (
 
 // head is what every command reads of every step.
 type head struct {
-	Kind   Kind     `json:"kind"`
-	ID     string   `json:"id"`
-	Sweep  string   `json:"sweep,omitempty"`
-	Dir    string   `json:"dir"`
-	Root   string   `json:"root"`             // contains Dir and all outputs
-	Pieces []string `json:"pieces,omitempty"` // of its lists
+	Kind     Kind     `json:"kind"`
+	ID       string   `json:"id"`
+	Sweep    string   `json:"sweep,omitempty"`
+	Dir      string   `json:"dir"`
+	Root     string   `json:"root"`               // contains Dir and all outputs
+	Pieces   []string `json:"pieces,omitempty"`   // of its lists
+	Original string   `json:"original,omitempty"` // see copyReleased
 	Place
 }
 
@@ -136,7 +137,7 @@ func (r *Record) read(file string, e *entry) (*Step, error) {
 	if e.step != nil {
 		return e.step, nil
 	}
-	s := &Step{Outputs: map[string]Output{}, Place: e.Place, file: file}
+	s := &Step{Outputs: map[string]Output{}, Place: e.Place, file: file, original: e.Original}
 	if err := readFile(r.path(file), &struct{}{}, s); err != nil || s.Kind == "" {
 		delete(r.entries, file) // so it is reported once
 		r.Damage = errors.Join(r.Damage, err)
@@ -198,7 +199,7 @@ func (r *Record) write(s *Step) error {
 	}
 	e := r.entries[s.file]
 	*e = entry{saved: time.Now(), step: s}
-	e.head = head{Kind: s.Kind, ID: s.ID, Sweep: s.Sweep, Dir: s.Dir, Root: s.root(), Place: s.Place}
+	e.head = head{Kind: s.Kind, ID: s.ID, Sweep: s.Sweep, Dir: s.Dir, Root: s.root(), Original: s.original, Place: s.Place}
 
 	for _, path := range s.Inputs.Index {
 		relative, _ := filepath.Rel(s.Dir, path) // it has come from a relative path
