@@ -94,6 +94,9 @@ func testChangesBesidesList(a *author) {
 	}
 	a.Setenv("PIP_CONSTRAINT", "")
 	a.wantLocked(a.step(".", "r.txt"), "lim==2", "")
+	a.write(a.dir+"/other/r.txt", "lim>=1") // the same list, whose lock must not decide for other settings
+	a.write(a.dir+"/other/uv.toml", `resolution = "lowest-direct"`)
+	a.wantLocked(a.step("other", "r.txt"), "lim==1", "")
 	a.Setenv("UV_RESOLUTION", "lowest")
 	a.wantLocked(a.step(".", "r.txt"), "lim==1", "")
 }
