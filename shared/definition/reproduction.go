@@ -18,8 +18,7 @@ type Reproduction struct {
 	Trusted    bool   `toml:"trusted" json:"trusted,omitempty"`       // it may also run at a site that cannot isolate it
 	Unconfined bool   `toml:"unconfined" json:"unconfined,omitempty"` // no site isolates it, or cuts its network
 
-	// Sites are the only ones at which a trusted reproduction runs. Agents of the third release refuse this key, and
-	// clients of that release do not write it.
+	// Sites are the only ones at which a trusted reproduction runs. A stored reproduction can lack them.
 	Sites []string `toml:"sites,omitempty" json:"sites,omitempty"`
 }
 
@@ -50,8 +49,8 @@ type Original struct {
 	HadDefaultSeed bool
 }
 
-// String returns the value of OriginalParameter. A plus sign before the time stands for HadDefaultSeed, because
-// older agents accept that sign, and would take a further field for the label.
+// String returns the value of OriginalParameter. A plus sign before the time stands for HadDefaultSeed, because a
+// further field could not be told from the label of a stored value.
 func (o Original) String() string {
 	sign := ""
 	if o.HadDefaultSeed {

@@ -36,7 +36,6 @@ type Credential struct {
 	SessionToken string   `json:"sessionToken,omitempty"` // of temporary keys for S3
 	Region       string   `json:"region,omitempty"`       // for S3
 
-	// Only agents from definition.LevelThirdRelease on get a credential with one of these.
 	Header        string `json:"header,omitempty"`        // for a token: "NAME" or "NAME: SCHEME"; empty: "Authorization: Bearer"
 	RequesterPays bool   `json:"requesterPays,omitempty"` // for S3
 }

@@ -117,7 +117,7 @@ type Input struct {
 	// ListSize is set for a folder or a collection. SHA256 is then that of its list (package filelist), which has so many
 	// bytes, and Size that of all its files. The agent downloads each by its hash.
 	ListSize int64 `json:"listSize,omitempty"`
-	// Credential is the name of the owner's Credential for the URL. Agents of definition.LevelFirstRelease get none.
+	// Credential is the name of the owner's Credential for the URL.
 	Credential string `json:"credential,omitempty"`
 }
 
