@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/filelist"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
@@ -192,7 +193,7 @@ func TestFilesAreStreamed(t *testing.T) {
 		{coordtest.Alice, "/publish/mine@2/diff?old=1", nil, 200, 0},
 		{coordtest.Alice, "/publish/mine@2/opus", nil, 200, 0},
 		{coordtest.Alice, "/publish/mine@2/zip", nil, 200, size},
-		{w.Site.Token(), siteapi.DefinitionPath + "/mine", nil, 200, size},
+		{w.Site.Token(), siteapi.DefinitionPath + "/mine@2/files/" + filelist.Hash(make([]byte, size)), nil, 200, size},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
