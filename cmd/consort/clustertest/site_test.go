@@ -248,6 +248,7 @@ func (a attempt) upload(ctx context.Context, node int) outcome {
 	if len(sealed.Bad) > 0 {
 		return unknown
 	}
+	file.Proof = sealed.Proofs[0]
 	return a.post(ctx, node, "manifest", siteapi.ManifestPart{Files: []siteapi.ManifestFile{file}}, nil).outcome
 }
 
