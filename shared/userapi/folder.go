@@ -139,6 +139,14 @@ type HeldFiles struct {
 
 // sendFolder sends the files that the server lacks.
 func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder) error {
+	err := c.sendBatch(ctx, f.held(), nil)
+	if isOfProxy(err, http.StatusMethodNotAllowed) {
+		return notResumable{errors.New("a proxy refuses the method PUT")}
+	}
+	if err != nil {
+		return err
+	}
+
 	missing, err := c.MissingFiles(ctx, f.holder, f.files)
 	if err != nil {
 		return err

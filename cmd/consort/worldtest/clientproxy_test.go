@@ -136,6 +136,28 @@ func TestClientBehindStrictProxy(t *testing.T) {
 	stored.searchEverywhere(t, "", []string{"planted-secret"}, "Hashes its input")
 }
 
+func TestFolderBehindProxyWithoutPut(t *testing.T) {
+	t.Parallel()
+	w := newUploadWorld(t)
+	target, err := url.Parse(w.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reverse := httputil.NewSingleHostReverseProxy(target)
+	front := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		r.Header.Del(failover.NodesHeader)
+		if r.Method == http.MethodPut {
+			rw.WriteHeader(http.StatusMethodNotAllowed)
+			return
+		}
+		reverse.ServeHTTP(rw, r)
+	}))
+	t.Cleanup(front.Close)
+
+	sum := w.write("night", userapi.ResumableFrom/2, userapi.ResumableFrom/2, 100)
+	w.wantSum(w.must(front.URL, "job submit sums -f data=@night"), sum)
+}
+
 func TestFolderOfOneJobIsResumed(t *testing.T) {
 	t.Parallel()
 	w := newUploadWorld(t)

@@ -80,6 +80,14 @@ def test_strict_proxy(c, proxy, name):
     }
 
 
+def test_folder_behind_proxy_without_put(c, proxy, monkeypatch):
+    monkeypatch.setattr(_resume, "RESUMABLE_FROM", 1 << 20)
+    proxy.refusal = lambda method, size: 405 if method == "PUT" else None
+    with pytest.warns(Warning, match="a proxy refuses PUT"):
+        job = consort.connect(proxy.url)["probe"](input=write_folder(1 << 20, 300_000))
+    assert input_of(c, job)["files"] == 2
+
+
 def test_folder_continues(c, proxy, monkeypatch):
     folder = write_folder(1 << 20, 300_000, 0, 200_000)
     whole = input_of(c, c["probe"](input=folder))

@@ -83,14 +83,15 @@ def send_folder(connection: Connection, definition: str, folder: Upload, holder:
     sums = {name: content.sha256() for name, content in folder.members.items() if not name.endswith("/")}
     lines = "".join(f"{sums.get(name, '-')} {content.size} {name}\n" for name, content in folder.members.items())
     try:
+        _send_batch(connection, holder, {})  # a proxy may refuse its method
         files = missing(connection, holder, {sha256: folder.members[name] for name, sha256 in sums.items()})
         size = sum(map(len, files.values()))
         _check_room(connection, definition, needed + size)  # the files count until the job has the folder
     except Refused as error:
-        if error.code != "over-limit":
+        if error.code != "over-limit" and error.status != 405:
             raise
         release(connection, holder)
-        why = "resuming needs twice its size in quota"
+        why = "resuming needs twice its size in quota" if error.code == "over-limit" else "a proxy refuses PUT"
         warn([f"{folder.name} is uploaded in one request, which cannot be resumed: {why}"])
         return folder
 
