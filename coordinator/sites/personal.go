@@ -74,6 +74,9 @@ func (s *Service) Ask(ctx context.Context, p auth.Principal, site string, q site
 	if !ids.IsSiteOf(site, p.Owner()) || IsRevoked(s.cfg.State, site) {
 		return siteapi.FileAnswer{}, fmt.Errorf("%w: you have no personal site %.64q", ErrNotFound, site)
 	}
+	if outdated := s.cfg.Presence.Status(site).Outdated; outdated != "" { // it could misread the question
+		return siteapi.FileAnswer{}, fmt.Errorf("%w: %s", command.ErrClosed, outdated)
+	}
 	return s.cfg.Questions.ask(ctx, atSite[siteapi.FileQuestion]{site, q})
 }
 

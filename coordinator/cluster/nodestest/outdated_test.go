@@ -80,8 +80,16 @@ func TestOutdatedAgentIsDrained(t *testing.T) {
 
 func TestOutdatedPersonalAgent(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		site := coordtest.NewWorld(t, coordtest.InMemory).AddSiteAs(coordtest.Alice, userapi.AddSite{Name: "den", Personal: true})
+		const command = "consort site connect --upgrade den"
+		w := coordtest.NewWorld(t, coordtest.InMemory)
+		site := w.AddSiteAs(coordtest.Alice, userapi.AddSite{Name: "den", Personal: true})
 		site.ChangePoll = outdate
-		wantReminder(t, site, "consort site connect --upgrade den")
+		wantReminder(t, site, command)
+
+		alice := noError(userapi.New(userapi.Config{Server: w.URL, Token: coordtest.Alice, HTTPClient: w.Client}))
+		_, err := alice.AskSite(t.Context(), site.Site, siteapi.FileQuestion{ID: "a"})
+		if err == nil || !strings.Contains(err.Error(), command) {
+			t.Errorf("a question about the site's files got the error %v, want the command %q", err, command)
+		}
 	})
 }
