@@ -174,6 +174,9 @@ func (d *Definition) groupByParameter(given, byName map[string][]string) (proble
 		if IsReservedField(name) || slices.Contains(standardFields, strings.ToUpper(name)) {
 			continue
 		}
+		if strings.EqualFold(name, "QUERY") && strings.Join(given[name], "") == "" { // pyvo cannot leave it out
+			continue
+		}
 		if unknown++; unknown > maxWrong {
 			continue
 		}

@@ -45,6 +45,14 @@ func TestPython(t *testing.T) {
 	}
 }
 
+func TestPyvoMatchesTwoTables(t *testing.T) {
+	t.Parallel()
+	d := newDev(t, "", "testdata/python")
+	if out := runPython(t, "testdata/pyvo_match.py", d.url+"/rest"); out != "all is well\n" {
+		t.Errorf("got %q", out)
+	}
+}
+
 // TestPyvoAtCluster begins each job at one of three coordinators, and fetches its result from another.
 func TestPyvoAtCluster(t *testing.T) {
 	t.Parallel()

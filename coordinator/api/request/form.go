@@ -17,8 +17,8 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/shared/definition"
 	"consort/shared/filelist"
-	"consort/shared/lazyregexp"
 )
 
 // Limits are the limits of a form. Files go to the disk, so memory is limited by Form alone.
@@ -32,11 +32,20 @@ type Limits struct {
 	Document string
 	// AsSent leaves the fields as they were sent: names that differ in case are different, and UPLOAD is like any other.
 	AsSent bool
+	// Code is the code of the job that the form is for, or nil. Its inputs show where the tables of UPLOAD begin.
+	Code *definition.Definition
 }
 
 // FormLimits returns the limits for forms that create or change jobs.
 func FormLimits() Limits {
 	return Limits{Form: 1 << 20, Value: jobs.MaxParameterSize, File: jobs.DefaultUploadSize, Files: jobs.MaxUploads}
+}
+
+// JobLimits is FormLimits for a job of a known code.
+func JobLimits(code *definition.Definition) Limits {
+	limits := FormLimits()
+	limits.Code = code
+	return limits
 }
 
 // Store stores uploaded files.
@@ -146,8 +155,7 @@ func (f *Form) Take(name string) (value string, given bool, err error) {
 // ParseForm reads an urlencoded or multipart form (DALI 1.1, section 2.3.2). It stores files while they arrive. A
 // request without a body is an empty form. Errors are 400, 408, 413 and 415.
 //
-// The parameter UPLOAD gives an input (DALI 1.1, section 3.4.5): UPLOAD=input,param:part by a part of the form, and
-// UPLOAD=input,<URI> by an address.
+// The field UPLOAD is replaced by the values and files of the inputs that it names.
 func ParseForm(c *fiber.Ctx, limits Limits, store Store) (*Form, error) {
 	if string(c.Context().Request.Header.ContentType()) == fiber.MIMEApplicationForm { // the usual case
 		return parseURLEncoded(c, limits)
@@ -190,7 +198,7 @@ func ParseFormAndQuery(c *fiber.Ctx, limits Limits, store Store) (*Form, error) 
 	for name, value := range query.All() {
 		form.Add(name, value)
 	}
-	return form, nil
+	return form, form.resolveQueryUploads(limits)
 }
 
 func isChunked(c *fiber.Ctx) bool { return c.Context().Request.Header.ContentLength() == -1 }
@@ -233,61 +241,6 @@ func parseURLEncoded(c *fiber.Ctx, limits Limits) (*Form, error) {
 	}
 	parts := &formReader{form: f, limits: limits}
 	return f, parts.resolveUploads(Context(c))
-}
-
-var (
-	validTableName = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_]*$`)
-	hasScheme      = lazyregexp.New(`^[A-Za-z][A-Za-z0-9+.-]*:`)
-)
-
-// resolveUploads applies the parameter UPLOAD.
-func (p *formReader) resolveUploads(ctx context.Context) error {
-	if p.limits.AsSent {
-		return nil
-	}
-	for _, value := range p.form.TakeAll("UPLOAD") {
-		name, from, ok := strings.Cut(value, ",")
-		if !ok || !validTableName.MatchString(name) || !hasScheme.MatchString(from) {
-			return httperror.BadRequest(
-				fmt.Sprintf("UPLOAD=%s must have the form input,param:part or input,URI", shorten(value)),
-			)
-		}
-		part, local := strings.CutPrefix(from, "param:")
-		if !local {
-			if err := p.form.addSent(name, from); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := p.assignPart(ctx, name, part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// assignPart assigns the files of a part to an input. A part that was sent as a field becomes a file.
-func (p *formReader) assignPart(ctx context.Context, input, part string) error {
-	found := false
-	for i := range p.form.Files {
-		if p.form.Files[i].Name == part && !p.assigned[i] {
-			p.form.Files[i].Name = input
-			p.assigned[i] = true
-			found = true
-		}
-	}
-	if found {
-		return nil
-	}
-	if values := p.form.TakeAll(part); len(values) == 1 && p.store != nil {
-		p.assigned[len(p.form.Files)] = true
-		return p.storeFile(
-			ctx, jobs.Upload{Name: input, FileName: part, ContentType: fiber.MIMETextPlainCharsetUTF8},
-			strings.NewReader(values[0]),
-		)
-	}
-	return httperror.BadRequest(fmt.Sprintf("UPLOAD names the part %s, but the form has no field or file with "+
-		"that name", shorten(part)))
 }
 
 // ParseValue reads a body of plain text as the value of one parameter.

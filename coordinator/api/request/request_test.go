@@ -158,6 +158,9 @@ func TestUploads(t *testing.T) {
 		"mapped, swapped": {[]part{
 			field("upload", "a,param:b"), field("UPLOAD", "b,param:a"), file("a", "x", "1"), file("b", "y", "2"),
 		}, 200, "b=x:1 a=y:2 "},
+		"joined": {[]part{
+			field("UPLOAD", "a,param:b;b,param:a"), file("a", "x", "1"), file("b", "y", "2"),
+		}, 200, "b=x:1 a=y:2 "},
 		"mapped text":    {[]part{field("UPLOAD", "t1,param:p"), field("p", "inline")}, 200, "t1=p:inline "},
 		"missing part":   {[]part{field("UPLOAD", "t1,param:p")}, 400, ""},
 		"bad table name": {[]part{field("UPLOAD", "1t,param:p"), file("p", "a", "1")}, 400, ""},

@@ -170,14 +170,6 @@ func takeJobRequest(f *request.Form) (jobs.Request, error) {
 	if _, given, err := f.Take("ACTION"); err != nil || given {
 		return r, httperror.BadRequest("ACTION is not allowed here; POST ACTION=DELETE to the job's URL")
 	}
-	for _, upload := range f.TakeAll("UPLOAD") { // of the query; request.ParseForm has applied those of the body
-		name, from, _ := strings.Cut(upload, ",")
-		if from == "" || strings.HasPrefix(from, "param:") {
-			return r, httperror.BadRequest("in the URL's query, UPLOAD must have the form input,URI; the form " +
-				"input,param:part works only in the body of the request")
-		}
-		f.Add(name, from)
-	}
 	settings, err := setting.Take(f.TakeAll)
 	if err != nil {
 		return r, httperror.BadRequest(err.Error())

@@ -51,7 +51,7 @@ func (standard) ListURL(c *fiber.Ctx, name string) string {
 	return request.Base(c) + request.EscapePath("rest", name)
 }
 
-func (standard) ReadForm(c *fiber.Ctx, _ *definition.Definition, store request.Store) (*request.Form, []string, error) {
-	form, err := request.ParseFormAndQuery(c, request.FormLimits(), store)
+func (standard) ReadForm(c *fiber.Ctx, d *definition.Definition, store request.Store) (*request.Form, []string, error) {
+	form, err := request.ParseFormAndQuery(c, request.JobLimits(d), store)
 	return form, nil, err
 }
