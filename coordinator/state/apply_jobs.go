@@ -100,6 +100,9 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		t.indexInputs(j, spec)
 		t.awaitInputs(j, spec)
 	}
+	if refusal := t.markGuestDraft(j); refusal != nil {
+		return refusal
+	}
 	if refusal := t.checkUsage(nil, j, t.countInputs(j, nil, spec.Inputs)); refusal != nil {
 		return refusal
 	}
@@ -149,13 +152,20 @@ func clampDestruction(us int64, j *Job) int64 {
 }
 
 // LatestDestruction returns the latest destruction time that a job can have now, 0 if it can be kept for ever.
-func LatestDestruction(j *Job) int64 { return clampDestruction(0, j) }
+func LatestDestruction(j *Job) int64 {
+	if isExpiringDraft(j) {
+		return j.GuestDraft.ExpiresUs
+	}
+	return clampDestruction(0, j)
+}
 
 // chooseDestruction sets the destruction time that a user chose; 0 means as late as possible. If the definition does
 // not allow such a late time, the job has the greatest retention instead, which begins with its end.
 func chooseDestruction(j *Job, us int64) {
-	j.DestructionUs, j.RetentionSeconds = clampDestruction(us, j), 0
-	if j.DestructionUs != us {
+	allowed := clampDestruction(us, j)
+	setDestruction(j, allowed)
+	j.RetentionSeconds = 0
+	if allowed != us {
 		j.RetentionSeconds = j.MaxRetentionSeconds
 	}
 }
@@ -307,6 +317,7 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	}
 
 	before, after := j, proto.CloneOf(j)
+	t.markImportedDraft(after)
 	adopt(after)
 	if changesSpec {
 		oldInputs := t.spec(j.Id).Inputs
@@ -428,6 +439,7 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 	}
 	before, after := j, proto.CloneOf(j)
 	adopt(after)
+	unmarkGuestDraft(after)
 	t.queueJob(after)
 	after.Reason, after.Failure, after.FailedAttempts, after.NotBeforeUs = "", nil, 0, 0
 	after.FruitlessParts = 0
@@ -498,7 +510,7 @@ func (t *tx) endJob(j *Job, p uws.Phase, reason string) {
 // the user chose.
 func (t *tx) keepResults(j *Job) {
 	if j.RetentionSeconds > 0 {
-		j.DestructionUs = clampDestruction(addSeconds(t.now, j.RetentionSeconds), j)
+		setDestruction(j, clampDestruction(addSeconds(t.now, j.RetentionSeconds), j))
 	}
 }
 
@@ -537,6 +549,10 @@ func (t *tx) deleteJob(j *Job) {
 // end.
 func (t *tx) archiveJob(j *Job, c *command.ArchiveJobs) {
 	if j.Deleted || isArchived(j) || j.DestructionUs == 0 || j.DestructionUs > c.DueUs {
+		return
+	}
+	if isExpiringDraft(j) { // an archived job would keep its values for ever
+		t.deleteJob(j)
 		return
 	}
 	if phase(j) != uws.Pending && !isFinal(j) && j.RetentionSeconds > 0 {

@@ -14,14 +14,14 @@ import (
 // NoLimit as the limit of a user or group means that there is none. 0 means that the limits of other groups count.
 const NoLimit = -1
 
-// isActive reports whether a job counts for the limit of jobs: it waits or runs. Drafts of anonymous callers count, too:
-// they have no owner who would delete them.
+// isActive reports whether a job counts for the limit of jobs: it waits or runs. A draft without an owner counts too,
+// unless it has the mark of apply_guestdrafts.go, which those from before level 15 lack.
 func isActive(j *Job) bool {
 	if j == nil || j.Deleted || j.Waiting || j.IsAsImported() {
 		return false
 	}
 	return slices.Contains([]uws.Phase{uws.Queued, uws.Executing, uws.Suspended}, phase(j)) ||
-		j.Owner == "" && phase(j) == uws.Pending
+		j.Owner == "" && phase(j) == uws.Pending && j.GuestDraft == nil
 }
 
 // StoredBytes returns the size of a job's inputs, results and checkpoint, and of the logs of its parts. Other jobs can
@@ -86,7 +86,13 @@ func (t *tx) updateUsage(before, after *Job) {
 	if before.GetWaiting() {
 		change.Waiting--
 	}
-	if change.Jobs == 0 && change.Bytes == 0 && change.Waiting == 0 {
+	if isExpiringDraft(after) {
+		change.Drafts++
+	}
+	if isExpiringDraft(before) {
+		change.Drafts--
+	}
+	if change.Jobs == 0 && change.Bytes == 0 && change.Waiting == 0 && change.Drafts == 0 {
 		return
 	}
 	owner := after.Owner
@@ -96,11 +102,12 @@ func (t *tx) updateUsage(before, after *Job) {
 	u := t.usage(owner)
 	u.Jobs, u.Bytes = max(0, u.Jobs+change.Jobs), max(0, u.Bytes+change.Bytes)
 	u.Waiting = max(0, u.Waiting+change.Waiting)
+	u.Drafts = max(0, u.Drafts+change.Drafts)
 	t.saveUsage(owner, u)
 }
 
 func (t *tx) saveUsage(owner string, u *Usage) {
-	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.PackageBytes == 0 &&
+	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.PackageBytes == 0 && u.Drafts == 0 &&
 		u.computingAt(t.now) == (Computing{}) {
 		t.delete(keyUsage(owner))
 		return

@@ -73,7 +73,7 @@ func (x Migration_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Migration_Step.Descriptor instead.
 func (Migration_Step) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26, 0}
 }
 
 type OccurrenceRecord_Kind int32
@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -523,6 +523,7 @@ type Job struct {
 	ForSlurm      bool           `protobuf:"varint,900,opt,name=for_slurm,json=forSlurm,proto3" json:"for_slurm,omitempty"`
 	LeftToSlurm   *command.After `protobuf:"bytes,901,opt,name=left_to_slurm,json=leftToSlurm,proto3" json:"left_to_slurm,omitempty"`
 	HeldInSlurm   bool           `protobuf:"varint,902,opt,name=held_in_slurm,json=heldInSlurm,proto3" json:"held_in_slurm,omitempty"` // when its site last returned it; not for the rows of sweeps
+	GuestDraft    *GuestDraft    `protobuf:"bytes,1160,opt,name=guest_draft,json=guestDraft,proto3" json:"guest_draft,omitempty"`      // from level 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1055,66 @@ func (x *Job) GetHeldInSlurm() bool {
 	return false
 }
 
+func (x *Job) GetGuestDraft() *GuestDraft {
+	if x != nil {
+		return x.GuestDraft
+	}
+	return nil
+}
+
+// GuestDraft marks a job of a guest that was never run; see apply_guestdrafts.go.
+type GuestDraft struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExpiresUs     int64                  `protobuf:"varint,1,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`             // 0 for an imported draft, which does not expire
+	DestructionUs int64                  `protobuf:"varint,2,opt,name=destruction_us,json=destructionUs,proto3" json:"destruction_us,omitempty"` // that the job gets when it is run
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GuestDraft) Reset() {
+	*x = GuestDraft{}
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GuestDraft) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GuestDraft) ProtoMessage() {}
+
+func (x *GuestDraft) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GuestDraft.ProtoReflect.Descriptor instead.
+func (*GuestDraft) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GuestDraft) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *GuestDraft) GetDestructionUs() int64 {
+	if x != nil {
+		return x.DestructionUs
+	}
+	return 0
+}
+
 // Former is what a job was in the system from which it was imported.
 type Former struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1069,7 +1130,7 @@ type Former struct {
 
 func (x *Former) Reset() {
 	*x = Former{}
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1081,7 +1142,7 @@ func (x *Former) String() string {
 func (*Former) ProtoMessage() {}
 
 func (x *Former) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +1155,7 @@ func (x *Former) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Former.ProtoReflect.Descriptor instead.
 func (*Former) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Former) GetId() string {
@@ -1151,7 +1212,7 @@ type FormerJob struct {
 
 func (x *FormerJob) Reset() {
 	*x = FormerJob{}
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1224,7 @@ func (x *FormerJob) String() string {
 func (*FormerJob) ProtoMessage() {}
 
 func (x *FormerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1237,7 @@ func (x *FormerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerJob.ProtoReflect.Descriptor instead.
 func (*FormerJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FormerJob) GetFormerId() string {
@@ -1212,7 +1273,7 @@ type FormerFile struct {
 
 func (x *FormerFile) Reset() {
 	*x = FormerFile{}
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1285,7 @@ func (x *FormerFile) String() string {
 func (*FormerFile) ProtoMessage() {}
 
 func (x *FormerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1298,7 @@ func (x *FormerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerFile.ProtoReflect.Descriptor instead.
 func (*FormerFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FormerFile) GetJob() string {
@@ -1271,7 +1332,7 @@ type ImportedSecond struct {
 
 func (x *ImportedSecond) Reset() {
 	*x = ImportedSecond{}
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1344,7 @@ func (x *ImportedSecond) String() string {
 func (*ImportedSecond) ProtoMessage() {}
 
 func (x *ImportedSecond) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1357,7 @@ func (x *ImportedSecond) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedSecond.ProtoReflect.Descriptor instead.
 func (*ImportedSecond) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ImportedSecond) GetJobs() int64 {
@@ -1317,7 +1378,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1329,7 +1390,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1342,7 +1403,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Failure) GetClass() string {
@@ -1390,7 +1451,7 @@ type Spec struct {
 
 func (x *Spec) Reset() {
 	*x = Spec{}
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1463,7 @@ func (x *Spec) String() string {
 func (*Spec) ProtoMessage() {}
 
 func (x *Spec) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1476,7 @@ func (x *Spec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spec.ProtoReflect.Descriptor instead.
 func (*Spec) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Spec) GetParameters() []*command.Parameter {
@@ -1526,7 +1587,7 @@ type GatheredPart struct {
 
 func (x *GatheredPart) Reset() {
 	*x = GatheredPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1599,7 @@ func (x *GatheredPart) String() string {
 func (*GatheredPart) ProtoMessage() {}
 
 func (x *GatheredPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1612,7 @@ func (x *GatheredPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatheredPart.ProtoReflect.Descriptor instead.
 func (*GatheredPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GatheredPart) GetResults() []*command.Input {
@@ -1573,7 +1634,7 @@ type External struct {
 
 func (x *External) Reset() {
 	*x = External{}
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1646,7 @@ func (x *External) String() string {
 func (*External) ProtoMessage() {}
 
 func (x *External) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1659,7 @@ func (x *External) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use External.ProtoReflect.Descriptor instead.
 func (*External) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *External) GetRole() string {
@@ -1660,7 +1721,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1672,7 +1733,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1685,7 +1746,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Attempt) GetJob() string {
@@ -1907,7 +1968,7 @@ type CountedUse struct {
 
 func (x *CountedUse) Reset() {
 	*x = CountedUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +1980,7 @@ func (x *CountedUse) String() string {
 func (*CountedUse) ProtoMessage() {}
 
 func (x *CountedUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +1993,7 @@ func (x *CountedUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountedUse.ProtoReflect.Descriptor instead.
 func (*CountedUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CountedUse) GetGroup() string {
@@ -1999,7 +2060,7 @@ type YearOfUse struct {
 
 func (x *YearOfUse) Reset() {
 	*x = YearOfUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2072,7 @@ func (x *YearOfUse) String() string {
 func (*YearOfUse) ProtoMessage() {}
 
 func (x *YearOfUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2085,7 @@ func (x *YearOfUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use YearOfUse.ProtoReflect.Descriptor instead.
 func (*YearOfUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *YearOfUse) GetUser() string {
@@ -2079,7 +2140,7 @@ type UncountedUse struct {
 
 func (x *UncountedUse) Reset() {
 	*x = UncountedUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2152,7 @@ func (x *UncountedUse) String() string {
 func (*UncountedUse) ProtoMessage() {}
 
 func (x *UncountedUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2165,7 @@ func (x *UncountedUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncountedUse.ProtoReflect.Descriptor instead.
 func (*UncountedUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UncountedUse) GetNextKey() []byte {
@@ -2128,7 +2189,7 @@ type Budget struct {
 
 func (x *Budget) Reset() {
 	*x = Budget{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2201,7 @@ func (x *Budget) String() string {
 func (*Budget) ProtoMessage() {}
 
 func (x *Budget) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2214,7 @@ func (x *Budget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Budget.ProtoReflect.Descriptor instead.
 func (*Budget) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Budget) GetSite() string {
@@ -2200,7 +2261,7 @@ type ManifestPart struct {
 
 func (x *ManifestPart) Reset() {
 	*x = ManifestPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2273,7 @@ func (x *ManifestPart) String() string {
 func (*ManifestPart) ProtoMessage() {}
 
 func (x *ManifestPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2286,7 @@ func (x *ManifestPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestPart.ProtoReflect.Descriptor instead.
 func (*ManifestPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ManifestPart) GetFiles() []*command.File {
@@ -2250,7 +2311,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2323,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2336,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Results) GetEpoch() uint64 {
@@ -2356,7 +2417,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2429,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2442,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Definition) GetName() string {
@@ -2543,7 +2604,7 @@ type DefinitionName struct {
 
 func (x *DefinitionName) Reset() {
 	*x = DefinitionName{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2616,7 @@ func (x *DefinitionName) String() string {
 func (*DefinitionName) ProtoMessage() {}
 
 func (x *DefinitionName) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2629,7 @@ func (x *DefinitionName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionName.ProtoReflect.Descriptor instead.
 func (*DefinitionName) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DefinitionName) GetName() string {
@@ -2602,7 +2663,7 @@ type DraftUse struct {
 
 func (x *DraftUse) Reset() {
 	*x = DraftUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2614,7 +2675,7 @@ func (x *DraftUse) String() string {
 func (*DraftUse) ProtoMessage() {}
 
 func (x *DraftUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2627,7 +2688,7 @@ func (x *DraftUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DraftUse.ProtoReflect.Descriptor instead.
 func (*DraftUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DraftUse) GetUsedUs() int64 {
@@ -2649,7 +2710,7 @@ type OwnedInput struct {
 
 func (x *OwnedInput) Reset() {
 	*x = OwnedInput{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2661,7 +2722,7 @@ func (x *OwnedInput) String() string {
 func (*OwnedInput) ProtoMessage() {}
 
 func (x *OwnedInput) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2674,7 +2735,7 @@ func (x *OwnedInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnedInput.ProtoReflect.Descriptor instead.
 func (*OwnedInput) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OwnedInput) GetJobs() int64 {
@@ -2715,7 +2776,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +2788,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +2801,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Upload) GetId() string {
@@ -2812,7 +2873,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2824,7 +2885,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2837,7 +2898,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Migration) GetStep() Migration_Step {
@@ -2880,7 +2941,7 @@ type LastBackup struct {
 
 func (x *LastBackup) Reset() {
 	*x = LastBackup{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +2953,7 @@ func (x *LastBackup) String() string {
 func (*LastBackup) ProtoMessage() {}
 
 func (x *LastBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +2966,7 @@ func (x *LastBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastBackup.ProtoReflect.Descriptor instead.
 func (*LastBackup) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LastBackup) GetTimeUs() int64 {
@@ -2940,7 +3001,7 @@ type RunningBackup struct {
 
 func (x *RunningBackup) Reset() {
 	*x = RunningBackup{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +3013,7 @@ func (x *RunningBackup) String() string {
 func (*RunningBackup) ProtoMessage() {}
 
 func (x *RunningBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +3026,7 @@ func (x *RunningBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunningBackup.ProtoReflect.Descriptor instead.
 func (*RunningBackup) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RunningBackup) GetTimeUs() int64 {
@@ -3015,7 +3076,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3027,7 +3088,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3040,7 +3101,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Site) GetName() string {
@@ -3219,7 +3280,7 @@ type SiteTest struct {
 
 func (x *SiteTest) Reset() {
 	*x = SiteTest{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3292,7 @@ func (x *SiteTest) String() string {
 func (*SiteTest) ProtoMessage() {}
 
 func (x *SiteTest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3305,7 @@ func (x *SiteTest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteTest.ProtoReflect.Descriptor instead.
 func (*SiteTest) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SiteTest) GetSite() string {
@@ -3306,7 +3367,7 @@ type TestRun struct {
 
 func (x *TestRun) Reset() {
 	*x = TestRun{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3318,7 +3379,7 @@ func (x *TestRun) String() string {
 func (*TestRun) ProtoMessage() {}
 
 func (x *TestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3331,7 +3392,7 @@ func (x *TestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
 func (*TestRun) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TestRun) GetVersion() string {
@@ -3403,7 +3464,7 @@ type SiteDay struct {
 
 func (x *SiteDay) Reset() {
 	*x = SiteDay{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3476,7 @@ func (x *SiteDay) String() string {
 func (*SiteDay) ProtoMessage() {}
 
 func (x *SiteDay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3489,7 @@ func (x *SiteDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteDay.ProtoReflect.Descriptor instead.
 func (*SiteDay) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SiteDay) GetHour() int64 {
@@ -3473,7 +3534,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3485,7 +3546,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3498,7 +3559,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -3548,7 +3609,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +3621,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +3634,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Content) GetSize() int64 {
@@ -3615,7 +3676,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3627,7 +3688,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3640,7 +3701,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -3669,7 +3730,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3681,7 +3742,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3694,7 +3755,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Request) GetHash() []byte {
@@ -3731,7 +3792,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3804,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3817,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -3810,7 +3871,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3883,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3896,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -3904,7 +3965,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3916,7 +3977,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3929,7 +3990,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -4018,7 +4079,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4030,7 +4091,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4043,7 +4104,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *User) GetName() string {
@@ -4211,7 +4272,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4223,7 +4284,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4236,7 +4297,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -4271,7 +4332,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4283,7 +4344,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4296,7 +4357,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Group) GetName() string {
@@ -4391,7 +4452,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4403,7 +4464,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4416,7 +4477,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Token) GetId() string {
@@ -4522,7 +4583,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4534,7 +4595,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4547,7 +4608,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Session) GetMethod() string {
@@ -4587,7 +4648,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4599,7 +4660,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4612,7 +4673,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -4676,13 +4737,14 @@ type Usage struct {
 	Uploads         int64                  `protobuf:"varint,320,opt,name=uploads,proto3" json:"uploads,omitempty"`                                      // records of Upload
 	Week            int64                  `protobuf:"varint,4,opt,name=week,proto3" json:"week,omitempty"`                                              // in which core_seconds was changed last; see weekOf
 	PackageBytes    int64                  `protobuf:"varint,680,opt,name=package_bytes,json=packageBytes,proto3" json:"package_bytes,omitempty"`        // the part of bytes for packages; from level 12
+	Drafts          int64                  `protobuf:"varint,1160,opt,name=drafts,proto3" json:"drafts,omitempty"`                                       // of guests, that expire; from level 15
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4756,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +4769,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -4773,6 +4835,13 @@ func (x *Usage) GetPackageBytes() int64 {
 	return 0
 }
 
+func (x *Usage) GetDrafts() int64 {
+	if x != nil {
+		return x.Drafts
+	}
+	return 0
+}
+
 // AuditEntry is an entry of the audit log. It stays when the things that it names are deleted.
 type AuditEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4791,7 +4860,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4803,7 +4872,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4816,7 +4885,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -4895,7 +4964,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4907,7 +4976,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4920,7 +4989,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -4959,7 +5028,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5040,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5053,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Link) GetId() string {
@@ -5041,7 +5110,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5053,7 +5122,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5066,7 +5135,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -5141,7 +5210,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5153,7 +5222,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5166,7 +5235,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Sweep) GetId() string {
@@ -5464,7 +5533,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5476,7 +5545,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5489,7 +5558,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -5547,7 +5616,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5559,7 +5628,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5572,7 +5641,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -5621,7 +5690,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[53]
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5633,7 +5702,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[53]
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5646,7 +5715,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -5727,7 +5796,7 @@ type PackageSet struct {
 
 func (x *PackageSet) Reset() {
 	*x = PackageSet{}
-	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	mi := &file_coordinator_state_record_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5739,7 +5808,7 @@ func (x *PackageSet) String() string {
 func (*PackageSet) ProtoMessage() {}
 
 func (x *PackageSet) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	mi := &file_coordinator_state_record_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5752,7 +5821,7 @@ func (x *PackageSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageSet.ProtoReflect.Descriptor instead.
 func (*PackageSet) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PackageSet) GetOwner() string {
@@ -5834,7 +5903,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xa3\x13\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xe3\x13\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5923,7 +5992,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x03key\x18\xb2\x05 \x01(\tR\x03key\x12\x1c\n" +
 	"\tfor_slurm\x18\x84\a \x01(\bR\bforSlurm\x12>\n" +
 	"\rleft_to_slurm\x18\x85\a \x01(\v2\x19.consort.command.v1.AfterR\vleftToSlurm\x12#\n" +
-	"\rheld_in_slurm\x18\x86\a \x01(\bR\vheldInSlurmJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\rheld_in_slurm\x18\x86\a \x01(\bR\vheldInSlurm\x12>\n" +
+	"\vguest_draft\x18\x88\t \x01(\v2\x1c.consort.state.v1.GuestDraftR\n" +
+	"guestDraftJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"R\n" +
+	"\n" +
+	"GuestDraft\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x01 \x01(\x03R\texpiresUs\x12%\n" +
+	"\x0edestruction_us\x18\x02 \x01(\x03R\rdestructionUs\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
@@ -6297,7 +6373,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05sites\x18\x05 \x03(\tR\x05sites\x12 \n" +
 	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
 	"byOperator\x12&\n" +
-	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\x91\x02\n" +
+	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\xaa\x02\n" +
 	"\x05Usage\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
 	"\awaiting\x18\x96\x01 \x01(\x03R\awaiting\x12\x14\n" +
@@ -6308,7 +6384,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"gpuSeconds\x12\x19\n" +
 	"\auploads\x18\xc0\x02 \x01(\x03R\auploads\x12\x12\n" +
 	"\x04week\x18\x04 \x01(\x03R\x04week\x12$\n" +
-	"\rpackage_bytes\x18\xa8\x05 \x01(\x03R\fpackageBytes\"\xd3\x01\n" +
+	"\rpackage_bytes\x18\xa8\x05 \x01(\x03R\fpackageBytes\x12\x17\n" +
+	"\x06drafts\x18\x88\t \x01(\x03R\x06drafts\"\xd3\x01\n" +
 	"\n" +
 	"AuditEntry\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x16\n" +
@@ -6437,7 +6514,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -6446,146 +6523,148 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*NodeInvitation)(nil),                  // 4: consort.state.v1.NodeInvitation
 	(*RaftConfiguration)(nil),               // 5: consort.state.v1.RaftConfiguration
 	(*Job)(nil),                             // 6: consort.state.v1.Job
-	(*Former)(nil),                          // 7: consort.state.v1.Former
-	(*FormerJob)(nil),                       // 8: consort.state.v1.FormerJob
-	(*FormerFile)(nil),                      // 9: consort.state.v1.FormerFile
-	(*ImportedSecond)(nil),                  // 10: consort.state.v1.ImportedSecond
-	(*Failure)(nil),                         // 11: consort.state.v1.Failure
-	(*Spec)(nil),                            // 12: consort.state.v1.Spec
-	(*GatheredPart)(nil),                    // 13: consort.state.v1.GatheredPart
-	(*External)(nil),                        // 14: consort.state.v1.External
-	(*Attempt)(nil),                         // 15: consort.state.v1.Attempt
-	(*CountedUse)(nil),                      // 16: consort.state.v1.CountedUse
-	(*YearOfUse)(nil),                       // 17: consort.state.v1.YearOfUse
-	(*UncountedUse)(nil),                    // 18: consort.state.v1.UncountedUse
-	(*Budget)(nil),                          // 19: consort.state.v1.Budget
-	(*ManifestPart)(nil),                    // 20: consort.state.v1.ManifestPart
-	(*Results)(nil),                         // 21: consort.state.v1.Results
-	(*Definition)(nil),                      // 22: consort.state.v1.Definition
-	(*DefinitionName)(nil),                  // 23: consort.state.v1.DefinitionName
-	(*DraftUse)(nil),                        // 24: consort.state.v1.DraftUse
-	(*OwnedInput)(nil),                      // 25: consort.state.v1.OwnedInput
-	(*Upload)(nil),                          // 26: consort.state.v1.Upload
-	(*Migration)(nil),                       // 27: consort.state.v1.Migration
-	(*LastBackup)(nil),                      // 28: consort.state.v1.LastBackup
-	(*RunningBackup)(nil),                   // 29: consort.state.v1.RunningBackup
-	(*Site)(nil),                            // 30: consort.state.v1.Site
-	(*SiteTest)(nil),                        // 31: consort.state.v1.SiteTest
-	(*TestRun)(nil),                         // 32: consort.state.v1.TestRun
-	(*SiteDay)(nil),                         // 33: consort.state.v1.SiteDay
-	(*ClosedDefinition)(nil),                // 34: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 35: consort.state.v1.Content
-	(*Folder)(nil),                          // 36: consort.state.v1.Folder
-	(*Request)(nil),                         // 37: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 38: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 39: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 40: consort.state.v1.Retraction
-	(*User)(nil),                            // 41: consort.state.v1.User
-	(*Invitation)(nil),                      // 42: consort.state.v1.Invitation
-	(*Group)(nil),                           // 43: consort.state.v1.Group
-	(*Token)(nil),                           // 44: consort.state.v1.Token
-	(*Session)(nil),                         // 45: consort.state.v1.Session
-	(*Access)(nil),                          // 46: consort.state.v1.Access
-	(*Usage)(nil),                           // 47: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 48: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 49: consort.state.v1.Sharing
-	(*Link)(nil),                            // 50: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 51: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 52: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 53: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 54: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 55: consort.state.v1.SweepRow
-	(*PackageSet)(nil),                      // 56: consort.state.v1.PackageSet
-	(*command.FeatureLevel)(nil),            // 57: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 58: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 59: consort.command.v1.Comparison
-	(*command.Checkpoint)(nil),              // 60: consort.command.v1.Checkpoint
-	(*command.RaisedMemory)(nil),            // 61: consort.command.v1.RaisedMemory
-	(*command.After)(nil),                   // 62: consort.command.v1.After
-	(*command.Input)(nil),                   // 63: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 64: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 65: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 66: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 67: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 68: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 69: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 70: consort.command.v1.Energy
-	(*command.File)(nil),                    // 71: consort.command.v1.File
-	(*command.Output)(nil),                  // 72: consort.command.v1.Output
-	(*command.Value)(nil),                   // 73: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 74: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 75: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 76: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 77: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 78: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 79: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 80: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 81: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 82: consort.command.v1.ShareJob
+	(*GuestDraft)(nil),                      // 7: consort.state.v1.GuestDraft
+	(*Former)(nil),                          // 8: consort.state.v1.Former
+	(*FormerJob)(nil),                       // 9: consort.state.v1.FormerJob
+	(*FormerFile)(nil),                      // 10: consort.state.v1.FormerFile
+	(*ImportedSecond)(nil),                  // 11: consort.state.v1.ImportedSecond
+	(*Failure)(nil),                         // 12: consort.state.v1.Failure
+	(*Spec)(nil),                            // 13: consort.state.v1.Spec
+	(*GatheredPart)(nil),                    // 14: consort.state.v1.GatheredPart
+	(*External)(nil),                        // 15: consort.state.v1.External
+	(*Attempt)(nil),                         // 16: consort.state.v1.Attempt
+	(*CountedUse)(nil),                      // 17: consort.state.v1.CountedUse
+	(*YearOfUse)(nil),                       // 18: consort.state.v1.YearOfUse
+	(*UncountedUse)(nil),                    // 19: consort.state.v1.UncountedUse
+	(*Budget)(nil),                          // 20: consort.state.v1.Budget
+	(*ManifestPart)(nil),                    // 21: consort.state.v1.ManifestPart
+	(*Results)(nil),                         // 22: consort.state.v1.Results
+	(*Definition)(nil),                      // 23: consort.state.v1.Definition
+	(*DefinitionName)(nil),                  // 24: consort.state.v1.DefinitionName
+	(*DraftUse)(nil),                        // 25: consort.state.v1.DraftUse
+	(*OwnedInput)(nil),                      // 26: consort.state.v1.OwnedInput
+	(*Upload)(nil),                          // 27: consort.state.v1.Upload
+	(*Migration)(nil),                       // 28: consort.state.v1.Migration
+	(*LastBackup)(nil),                      // 29: consort.state.v1.LastBackup
+	(*RunningBackup)(nil),                   // 30: consort.state.v1.RunningBackup
+	(*Site)(nil),                            // 31: consort.state.v1.Site
+	(*SiteTest)(nil),                        // 32: consort.state.v1.SiteTest
+	(*TestRun)(nil),                         // 33: consort.state.v1.TestRun
+	(*SiteDay)(nil),                         // 34: consort.state.v1.SiteDay
+	(*ClosedDefinition)(nil),                // 35: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 36: consort.state.v1.Content
+	(*Folder)(nil),                          // 37: consort.state.v1.Folder
+	(*Request)(nil),                         // 38: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 39: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 40: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 41: consort.state.v1.Retraction
+	(*User)(nil),                            // 42: consort.state.v1.User
+	(*Invitation)(nil),                      // 43: consort.state.v1.Invitation
+	(*Group)(nil),                           // 44: consort.state.v1.Group
+	(*Token)(nil),                           // 45: consort.state.v1.Token
+	(*Session)(nil),                         // 46: consort.state.v1.Session
+	(*Access)(nil),                          // 47: consort.state.v1.Access
+	(*Usage)(nil),                           // 48: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 49: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 50: consort.state.v1.Sharing
+	(*Link)(nil),                            // 51: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 52: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 53: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 54: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 55: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 56: consort.state.v1.SweepRow
+	(*PackageSet)(nil),                      // 57: consort.state.v1.PackageSet
+	(*command.FeatureLevel)(nil),            // 58: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 59: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 60: consort.command.v1.Comparison
+	(*command.Checkpoint)(nil),              // 61: consort.command.v1.Checkpoint
+	(*command.RaisedMemory)(nil),            // 62: consort.command.v1.RaisedMemory
+	(*command.After)(nil),                   // 63: consort.command.v1.After
+	(*command.Input)(nil),                   // 64: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 65: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 66: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 67: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 68: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 69: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 70: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 71: consort.command.v1.Energy
+	(*command.File)(nil),                    // 72: consort.command.v1.File
+	(*command.Output)(nil),                  // 73: consort.command.v1.Output
+	(*command.Value)(nil),                   // 74: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 75: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 76: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 77: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 78: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 79: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 80: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 81: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 82: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 83: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	57, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	58, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	58, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	59, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	59, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
-	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	49, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	60, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
-	61, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	62, // 9: consort.state.v1.Job.left_to_slurm:type_name -> consort.command.v1.After
-	63, // 10: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	64, // 11: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	63, // 12: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	65, // 13: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	66, // 14: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	14, // 15: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	67, // 16: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	63, // 17: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	68, // 18: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	62, // 19: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
-	63, // 20: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	69, // 21: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	60, // 22: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	61, // 23: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	16, // 24: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	70, // 25: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	71, // 26: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	72, // 27: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	73, // 28: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	74, // 29: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	64, // 30: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	75, // 31: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 32: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	29, // 33: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	70, // 34: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	76, // 35: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	32, // 36: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	32, // 37: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	32, // 38: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	77, // 39: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	78, // 40: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 41: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	40, // 42: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	42, // 43: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	79, // 44: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	80, // 45: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	19, // 46: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	45, // 47: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	81, // 48: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	50, // 49: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	71, // 50: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	53, // 51: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	54, // 52: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	49, // 53: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	61, // 54: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	67, // 55: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	82, // 56: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	60, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	12, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
+	50, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	8,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
+	61, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
+	62, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	63, // 9: consort.state.v1.Job.left_to_slurm:type_name -> consort.command.v1.After
+	7,  // 10: consort.state.v1.Job.guest_draft:type_name -> consort.state.v1.GuestDraft
+	64, // 11: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	65, // 12: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	64, // 13: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	66, // 14: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	67, // 15: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	15, // 16: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	68, // 17: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	64, // 18: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	69, // 19: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	63, // 20: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
+	64, // 21: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	70, // 22: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	61, // 23: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	62, // 24: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	17, // 25: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	71, // 26: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	72, // 27: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	73, // 28: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	74, // 29: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	75, // 30: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	65, // 31: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	76, // 32: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 33: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	30, // 34: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
+	71, // 35: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	77, // 36: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	33, // 37: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	33, // 38: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	33, // 39: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	78, // 40: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	79, // 41: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 42: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	41, // 43: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	43, // 44: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	80, // 45: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	81, // 46: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	20, // 47: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	46, // 48: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	82, // 49: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	51, // 50: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	72, // 51: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	54, // 52: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	55, // 53: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	50, // 54: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	62, // 55: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	68, // 56: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	83, // 57: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -6593,16 +6672,16 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[10].OneofWrappers = []any{}
-	file_coordinator_state_record_proto_msgTypes[20].OneofWrappers = []any{}
-	file_coordinator_state_record_proto_msgTypes[50].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[11].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[21].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[51].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

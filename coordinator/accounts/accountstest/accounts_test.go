@@ -327,6 +327,34 @@ func TestAnonymousLimit(t *testing.T) {
 	w.CreateAs("", "trial", "PHASE", "RUN")
 }
 
+// TestAbandonedDrafts: the drafts of guests leave the service open, and are gone after an hour.
+func TestAbandonedDrafts(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory, func(c *coordinator.Config) { c.UnlimitedAnonymous = false })
+		var drafts []string
+		for range 21 {
+			drafts = append(drafts, w.CreateAs("", "trial"))
+		}
+		for _, draft := range drafts[:20] {
+			w.PostAs("", draft+"/phase", 303, "PHASE", "RUN")
+		}
+		run, abandoned := drafts[0], drafts[20]
+		w.PostAs("", abandoned+"/phase", 403, "PHASE", "RUN")
+
+		for job, want := range map[string]time.Duration{abandoned: time.Hour, run: 30 * 24 * time.Hour} {
+			shown, err := time.Parse(time.RFC3339, w.Get(job+"/destruction").Text())
+			if left := time.Until(shown).Round(time.Minute); err != nil || left != want {
+				t.Errorf("%s is destroyed in %v (%v), want %v", job, left, err, want)
+			}
+		}
+		time.Sleep(59 * time.Minute)
+		w.Want(200, w.Get(abandoned))
+		time.Sleep(3 * time.Minute)
+		w.Want(404, w.Get(abandoned))
+		w.Want(200, w.Get(run))
+	})
+}
+
 // TestProgramLogin checks what a program can ask for, and that only a logged-in user can confirm it.
 func TestProgramLogin(t *testing.T) {
 	w := coordtest.NewWorld(t)
