@@ -27,6 +27,9 @@ type Choice struct {
 	Column map[string]string // as in userapi.RowsTable; an empty column means that the table gives no value
 	Keep   []string
 	Given  []string // the names that get their values from elsewhere
+
+	// IsUsed reports, in place of Code, whether a script uses the column with a name. It only helps to find the header.
+	IsUsed func(name string) bool
 }
 
 // ParseColumns reads texts of the form NAME=COLUMN.
@@ -159,6 +162,19 @@ func (c Choice) names() (names []string) {
 func (c Choice) isKnown(name string) bool {
 	return c.Code.Parameter(name) != nil || c.Code.Input(name) != nil || strings.EqualFold(name, RowColumn) ||
 		strings.HasPrefix(strings.ToLower(name), definition.ResourcePrefix)
+}
+
+// expects reports whether a table is meant to have a column with a name.
+func (c Choice) expects(name string) bool {
+	if c.Code == nil {
+		return strings.EqualFold(name, RowColumn) || c.IsUsed != nil && c.IsUsed(name)
+	}
+	for _, column := range c.Column {
+		if column != "" && strings.EqualFold(column, name) {
+			return true
+		}
+	}
+	return c.isKnown(name) || hasName(c.Keep, name)
 }
 
 func hasName(names []string, name string) bool {

@@ -18,7 +18,7 @@ import (
 func ReadRows(ctx context.Context, file io.Reader, choice Choice) (rows *userapi.RowsTable, notes []string, err error) {
 	hold := meter.NewHold(ctx)
 	defer hold.Release()
-	r, err := table.NewReader(file, table.Options{Header: true, Hold: hold})
+	r, err := table.NewReader(file, table.Options{Header: true, IsName: choice.expects, Hold: hold})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -222,10 +222,10 @@ func (f *fixedFile) readHeader(r *Reader, head []string) int {
 	if header == nil {
 		cells, _ := f.cut(rows[0])
 		r.Columns = make([]Column, len(cells))
-		if at := slices.Index(head, rows[0]); at > 0 && isComment(head[at-1]) {
-			if named, _ := commentedColumns(head[at-1:at], blanks, len(cells)); named != nil {
-				r.Columns = named
-			}
+		above := slices.Clone(head[:max(slices.Index(head, rows[0]), 0)])
+		comments := slices.DeleteFunc(above, func(line string) bool { return !isComment(line) })
+		for _, h := range commentedHeaders(comments, cells, blanks, Options{}) {
+			r.Columns = h.columns
 		}
 		return first
 	}

@@ -231,13 +231,13 @@ var catalogues = strings.Fields("M NGC IC UGC PGC ESO Mrk Arp Abell 3C 4C PKS PS
 
 // isListOfNames reports whether the blanks of a layout are inside of names, such as M 31. Two words above them, also in
 // a comment, name two columns, unless the file is declared as CSV.
-func (l *layout) isListOfNames(comments []string, isCSV bool) bool {
+func (t *textFile) isListOfNames(l *layout, comments []string) bool {
 	if l.separator != blanks || len(l.records) < 2 {
 		return false
 	}
 	isOther := func(r record) bool { return len(r.cells) != 2 || !slices.Contains(catalogues, r.cells[0]) }
-	if named, _ := commentedColumns(comments, blanks, 2); !isCSV {
-		return named == nil && !slices.ContainsFunc(l.records, isOther)
+	if !t.options.IsCSV {
+		return !slices.ContainsFunc(l.records, isOther) && !t.hasTwoNames(comments, l)
 	}
 	hasColumns := func(r record) bool { return r.inQuotes != nil || slices.ContainsFunc(r.cells, isNumber) && isOther(r) }
 	return !slices.ContainsFunc(l.records, hasColumns)

@@ -72,6 +72,10 @@ type Options struct {
 	// Header states that a text file has names of columns, even if they look like a row of numbers.
 	Header bool
 
+	// IsName reports whether the caller expects a column with a name. Among the comments before a table, the one with the
+	// most such names is the header, and a tie is an error. Without IsName, the last one is taken, with a note.
+	IsName func(name string) bool
+
 	// IsCSV states that the name or type of the file says CSV or TSV. Blanks then separate only columns of numbers.
 	IsCSV bool
 

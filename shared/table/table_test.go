@@ -130,6 +130,10 @@ var samples = map[string]struct{ content, want string }{
 		"line 3 is skipped as a comment • line 4 begins with # and is read as a row, not as a comment"},
 	"guessed names": {"# t flux\n# made today\n1.0 2.0\n",
 		"made¦today • 3:1.0¦2.0 • the column names are guessed from line 2"},
+	"remark after the names": {"# t flux\n# made on Monday\n# d d\n#0.5 1\n1.0 2.0\n",
+		"t¦flux • 5:1.0¦2.0 • the column names are guessed from line 1"},
+	"remark above names": {"# my stars\n# seen in March\nM 31\nM 33\n", " • 3:M 31 • 4:M 33 • " +
+		"the file is read as one column of names • the first line is read as data, not as column names"},
 	"only names": {"M 31\nM 33\n", " • 1:M 31 • 2:M 33 • the file is read as one column of names • " +
 		"the first line is read as data, not as column names"},
 
@@ -160,6 +164,33 @@ func TestSamples(t *testing.T) {
 	}
 	if got, want := read("name,250\nVega,1\n", table.Options{Header: true}), "name¦250 • 2:Vega¦1"; got != want {
 		t.Errorf("with Header: got %q, want %q", got, want)
+	}
+}
+
+func TestCommentedHeader(t *testing.T) {
+	isName := func(name string) bool { return name == "ra" || name == "dec" || name == "star" }
+	const row, doubt = "10.5 -3.25\n", " could name the columns; remove the # before the names"
+	for content, want := range map[string]string{
+		"# ra dec\n# Targets for March\n" + row:              "ra¦dec • 3:10.5¦-3.25",
+		"# ra dec\n# March targets\n" + row:                  "ra¦dec • 3:10.5¦-3.25",
+		"# ra dec\n# deg deg\n" + row:                        "ra¦dec • 3:10.5¦-3.25",
+		"# ra dec\n# h deg\n" + row:                          "ra¦dec • 3:10.5¦-3.25",
+		"# ra dec\n#9.5 1.0\n" + row:                         "ra¦dec • 3:10.5¦-3.25",
+		"# ra dec\n# ra dec\n" + row:                         "ra¦dec • 3:10.5¦-3.25",
+		"# ra dec\n# dec fixed\n" + row:                      "ra¦dec • 3:10.5¦-3.25",
+		"# March targets\n# ra dec\n" + row:                  "ra¦dec • 3:10.5¦-3.25",
+		"# 1 night\n# ra dec\n#\n\n# -- --\n" + row:          "ra¦dec • 6:10.5¦-3.25",
+		"#ra,dec\n#9.5,1.0\n10.5,-3.25\n":                    "ra¦dec • 3:10.5¦-3.25",
+		"# star band\n# seen in March\nVega V\n":             "star¦band • 3:Vega¦V",
+		"# star\n# March targets\nM 31\nM 33\n":              "star • 3:M 31 • 4:M 33 • the file is read as one column of names",
+		"# 1 ra [deg]\n# 2 dec [deg]\n# March night\n" + row: "ra/deg¦dec/deg • 4:10.5¦-3.25",
+		"# dec ra\n# ra dec\nra dec\n" + row:                 "ra¦dec • 4:10.5¦-3.25",
+		"# ra dec\n# in March\n# dec ra\n" + row:             "line 1: both this comment and the one in line 3" + doubt,
+		"# x y\n# in March\n" + row:                          "line 1: both this comment and the one in line 2" + doubt,
+	} {
+		if got := read(content, table.Options{Header: true, IsName: isName}); got != want {
+			t.Errorf("%q:\n got %q\nwant %q", content, got, want)
+		}
 	}
 }
 

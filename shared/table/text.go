@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
-
-	"consort/shared/lazyregexp"
 )
 
 // maxComments is the number of bytes of the comments before a table, which can describe its columns.
@@ -23,7 +20,7 @@ type textFile struct {
 	width     int
 	hasHeader bool // a line that is not a comment has the names
 
-	lastComment                                  int64 // its line, before the table
+	commentLines                                 []int64 // of the comments before the table
 	remarks                                      []string
 	comments, rules, hashRows, empty, loneQuotes occurrences
 }
@@ -74,7 +71,7 @@ func (t *textFile) nextTable(r *Reader) error {
 	}
 
 	l := chooseLayout(t.lines, separators)
-	if r.Format != ECSV && l.isListOfNames(comments, t.options.IsCSV) {
+	if r.Format != ECSV && t.isListOfNames(&l, comments) {
 		l = newLayout(t.lines, oneColumn)
 		if !t.options.IsCSV {
 			t.remarks = append(t.remarks, "the file is read as one column of names")
@@ -108,10 +105,11 @@ func (t *textFile) readComments() ([]string, error) {
 		case !ok || !isComment(line) && strings.TrimSpace(line) != "":
 			return comments, nil
 		case isComment(line):
-			if err := t.options.Hold.Add(len(line) + 40); err != nil {
+			if err := t.options.Hold.Add(len(line) + 60); err != nil {
 				return nil, err
 			}
-			comments, t.lastComment = append(comments, strings.TrimLeft(line, " ")), t.lines.used+1
+			comments = append(comments, strings.TrimLeft(line, " "))
+			t.commentLines = append(t.commentLines, t.lines.used+1)
 			if size += len(line); size > maxComments {
 				return nil, fmt.Errorf("the comments before the table are longer than %d bytes", maxComments)
 			}
@@ -131,9 +129,14 @@ func (t *textFile) readHeader(r *Reader, l *layout, comments []string) error {
 
 	first, rows := l.records[0].cells, l.records
 	t.width = len(first)
-	columns, isCertain := commentedColumns(comments, l.separator, t.width)
+	headers := commentedHeaders(comments, first, l.separator, t.options)
+	isCertain := slices.ContainsFunc(headers, func(h commentedHeader) bool {
+		return h.isCertain || h.known > t.options.countKnown(first...)
+	})
 	t.hasHeader = r.Format == ECSV || namedNumbers(rows) > 0 || !isCertain && l.hasHeader() ||
-		t.options.Header && columns == nil
+		t.options.Header && len(headers) == 0
+
+	var columns []Column
 	if t.hasHeader {
 		t.hasHeader = false // until it is read, each line with # is a comment
 		if _, line, err := t.next(); err != nil {
@@ -145,13 +148,16 @@ func (t *textFile) readHeader(r *Reader, l *layout, comments []string) error {
 			t.remarks = append(t.remarks, "the first row has text in columns of numbers, so that row may be part "+
 				"of the header")
 		}
-	} else if columns == nil {
+	} else if len(headers) == 0 {
 		columns = make([]Column, t.width)
 		if slices.ContainsFunc(first, func(cell string) bool { return !isNumber(cell) && !isMissing(cell) }) {
 			t.remarks = append(t.remarks, "the first line is read as data, not as column names")
 		}
-	} else if !isCertain && len(comments) > 1 {
-		t.remarks = append(t.remarks, fmt.Sprintf("the column names are guessed from line %d", t.lastComment))
+	} else {
+		var err error
+		if columns, err = t.chooseHeader(headers); err != nil {
+			return err
+		}
 	}
 
 	for i := range columns {
@@ -172,38 +178,6 @@ func namedColumns(names []string) []Column {
 		columns[i].Name = name
 	}
 	return columns
-}
-
-// numberedColumn is a line of the header of Source-Extractor: "#   2 X_IMAGE   Position along x   [pixel]".
-var numberedColumn = lazyregexp.New(`^# +(\d+) (\S+) *(.*?) *(?:\[(.*)\])? *$`)
-
-// commentedColumns returns the columns that the comments before a table name, or nil. Unless it is certain, the comment
-// may also be a remark that has as many words as the table has columns.
-func commentedColumns(comments []string, separator byte, width int) (columns []Column, isCertain bool) {
-	if len(comments) == 0 {
-		return nil, false
-	}
-	columns = make([]Column, width)
-	found := 0
-	for _, comment := range comments {
-		if m := numberedColumn.FindStringSubmatch(comment); m != nil {
-			if n, _ := strconv.Atoi(m[1]); n >= 1 && n <= width {
-				columns[n-1], found = Column{Name: m[2], Description: m[3], Unit: m[4]}, found+1
-			}
-		}
-	}
-	if found == len(comments) && columns[0].Name != "" {
-		return columns, true
-	}
-
-	last := strings.TrimLeft(comments[len(comments)-1], "#")
-	for _, s := range []byte{separator, blanks} {
-		r, err := splitLine(last, s)
-		if err == nil && len(r.cells) == width && !r.isEmpty() && s != oneColumn {
-			return namedColumns(r.cells), s != blanks && !strings.HasPrefix(last, " ")
-		}
-	}
-	return nil, false
 }
 
 // declare replaces the columns by those of an ECSV header, which must have the same names.

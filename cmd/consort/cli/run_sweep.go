@@ -86,9 +86,17 @@ func (r *scriptRun) readTable(ctx context.Context) error {
 	}
 	defer file.Close()
 	r.asked.Own = append(r.asked.Own, streams.Stat(file)) // further rows are no edit of the script
-	table, notes, err := sweep.ReadRows(ctx, io.NewSectionReader(file, 0, size), sweep.Choice{})
-	renamed, columnErr := sweep.ParseColumns(r.flags.columns)
-	if err := cmp.Or(err, columnErr); err != nil {
+	renamed, err := sweep.ParseColumns(r.flags.columns)
+	if err != nil {
+		return err
+	}
+	chosen, arguments := slices.Collect(maps.Values(renamed)), r.asked.Templates()
+	isUsed := func(name string) bool {
+		isChosen := slices.ContainsFunc(chosen, func(column string) bool { return strings.EqualFold(column, name) })
+		return isChosen || ownscript.IsUsed(name, arguments)
+	}
+	table, notes, err := sweep.ReadRows(ctx, io.NewSectionReader(file, 0, size), sweep.Choice{IsUsed: isUsed})
+	if err != nil {
 		return err
 	}
 	r.warnAll(notes)
@@ -99,7 +107,7 @@ func (r *scriptRun) readTable(ctx context.Context) error {
 		}
 		table.Columns[i] = name
 	}
-	return r.asked.Rows.AddTable(table, r.asked.Templates())
+	return r.asked.Rows.AddTable(table, arguments)
 }
 
 // compareWithSweep makes the definition, and fails if it differs from that of the sweep without the user's consent.

@@ -162,7 +162,7 @@ func (r *Rows) AddList(name, list string) error {
 func (r *Rows) AddTable(t *userapi.RowsTable, arguments []string) error {
 	var columns []*column
 	for i, name := range t.Columns {
-		if !isUsed(name, arguments) {
+		if !IsUsed(name, arguments) {
 			if name != "" && !strings.EqualFold(name, sweep.RowColumn) {
 				t.Keep = append(t.Keep, name)
 			}
@@ -184,7 +184,8 @@ func (r *Rows) AddTable(t *userapi.RowsTable, arguments []string) error {
 	return r.addAxis(len(t.Rows), columns...)
 }
 
-func isUsed(name string, arguments []string) bool {
+// IsUsed reports whether the jobs of a script get the values of a column.
+func IsUsed(name string, arguments []string) bool {
 	return strings.HasPrefix(name, definition.ResourcePrefix) ||
 		slices.ContainsFunc(arguments, func(word string) bool { return name != "" && strings.Contains(word, "{"+name+"}") })
 }
@@ -194,7 +195,7 @@ func (r *Rows) checkUse(arguments []string, notef func(string, ...any)) error {
 		if c.isOfArray {
 			return nil
 		}
-		if !isUsed(c.name, arguments) {
+		if !IsUsed(c.name, arguments) {
 			return fmt.Errorf("%s varies, but {%[1]s} appears in no argument of the script and in no --env, so "+
 				"the script would not receive the values", c.name)
 		}
