@@ -22,6 +22,7 @@ import (
 	"consort/examples"
 	"consort/shared/definition"
 	"consort/shared/returned"
+	"consort/shared/schemas"
 	"consort/shared/testenv"
 )
 
@@ -193,6 +194,7 @@ func TestPeriodogramFindsTheSunspotCycle(t *testing.T) {
 	}
 	wellFormed(t, "plot", out["plot"])
 	wellFormed(t, "periodogram", out["periodogram"])
+	t.Run("strict readers", func(t *testing.T) { schemas.LintVOTables(t, []byte(out["periodogram"])) })
 	for _, want := range []string{"period [yr]", "power (share of variance)", "best period " + m[1] + " yr"} {
 		if !strings.Contains(out["plot"], want) {
 			t.Errorf("the plot does not say %q", want)
@@ -215,6 +217,7 @@ func TestFoldTakesThePeriodogramsSeries(t *testing.T) {
 		map[string][]byte{"series": []byte(cleaned)}).outputs(t)
 	wellFormed(t, "plot", out["plot"])
 	wellFormed(t, "folded", out["folded"])
+	t.Run("strict readers", func(t *testing.T) { schemas.LintVOTables(t, []byte(out["folded"])) })
 	if n := strings.Count(out["folded"], "<TR>"); n != 309 {
 		t.Errorf("%d rows, want 309", n)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	vo "consort/shared/votable"
 )
 
 // Export converts a definition into a job description. An imported one has its old names. As long as nothing was
@@ -38,7 +39,7 @@ func Export(b *definition.Bundle) ([]byte, Report, error) {
 		Groups: []group{exportParameters(d, &report), exportInputs(d), exportOutputs(d)},
 	}
 	text, err := xml.MarshalIndent(votable{
-		Namespace: "http://www.ivoa.net/xml/VOTable/v1.3", Version: "1.3", Resources: []group{job},
+		Namespace: "http://www.ivoa.net/xml/VOTable/v1.3", Version: "1.4", Resources: []group{job},
 	}, "", "  ")
 	return append(text, '\n'), report, err // OPUS cannot read a file that declares its encoding
 }
@@ -107,9 +108,12 @@ func exportParameters(d *definition.Definition, report *Report) group {
 			continue
 		}
 		out := textParam(OldField(d, p.Name), strings.Join(p.Default, " "), p.UType)
-		out.XType, out.Unit, out.UCD, out.Description = p.XType, p.Unit, p.UCD, cmp.Or(p.Description, p.Title)
-		if !p.Type.Textual() {
+		about := vo.Field{Unit: p.Unit, UCD: p.UCD, Description: cmp.Or(p.Description, p.Title)}.Standard()
+		out.XType, out.Unit, out.UCD, out.Description = p.XType, about.Unit, about.UCD, about.Description
+		if isTyped(&p) {
 			out.Datatype, out.ArraySize = string(p.Type), p.ArraySize
+		} else if !p.Type.Textual() {
+			report.add("parameter %s becomes text: VOTable cannot write its default as one %s", p.Name, p.Type)
 		}
 		if !p.Required && p.Group != "required" {
 			out.Type = optional
@@ -123,6 +127,23 @@ func exportParameters(d *definition.Definition, report *Report) group {
 		g.Params = append(g.Params, out)
 	}
 	return g
+}
+
+// isTyped reports whether a PARAM with the parameter's own type can have its default, which must keep its spelling.
+func isTyped(p *definition.Parameter) bool {
+	if p.Type.Textual() || len(p.Default) > 1 {
+		return false
+	}
+	for word := range strings.FieldsSeq(strings.Join(p.Default, " ")) {
+		_, err := strconv.ParseFloat(word, 64)
+		if p.Type == definition.Boolean {
+			_, err = strconv.ParseBool(word)
+		}
+		if err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func valueOrNil(text string) *value {

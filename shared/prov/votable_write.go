@@ -38,7 +38,7 @@ func Tables(m Model) []TableInfo {
 		TableInfo{Name: attributeTable, Description: "Attributes without a column in the other tables",
 			Columns: []votable.Field{
 				textColumn("owner", "meta.id.parent", "", "The id of the row that has the attribute"),
-				textColumn("owner_table", "meta.table", "", "The table of that row"),
+				textColumn("owner_table", "meta.id;meta.table", "", "The table of that row"),
 				textColumn("name", "meta.id", "", ""), textColumn("value", "", "", ""),
 				textColumn("datatype", "meta.code.class", "", ""),
 				textColumn("language", "meta.code", "", "The language of the value, if it has one"),

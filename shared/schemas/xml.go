@@ -47,12 +47,24 @@ func Validate(t testing.TB, schema string, documents ...[]byte) {
 	}
 }
 
-// LintVOTables checks documents with votlint of STILTS, with their UCDs and units. The test fails for an error, and is
-// skipped if STILTS is not installed.
+// strictRead is a Python program that reads the VOTable on its standard input.
+const strictRead = `import io, sys
+from astropy.io.votable import parse
+parse(io.BytesIO(sys.stdin.buffer.read()), verify="exception")`
+
+// LintVOTables checks documents, with their UCDs and units, by votlint of STILTS and by astropy's strict reader. The test
+// fails for an error, and is skipped if these programs are not installed.
 func LintVOTables(t testing.TB, documents ...[]byte) {
 	t.Helper()
 	stilts := testenv.Need(t, "stilts")[0]
+	python := testenv.Python(t)
 	for i, doc := range documents {
+		astropy := exec.Command(python, "-c", strictRead)
+		astropy.Stdin = bytes.NewReader(doc)
+		if out, err := astropy.CombinedOutput(); err != nil {
+			t.Errorf("astropy refuses document %d: %v\n%s", i, err, out[max(len(out)-1000, 0):])
+		}
+
 		// Java's second compiler would cost more than it saves in so short a run.
 		cmd := exec.Command(stilts, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "votlint", "ucd=true", "unit=true", "votable=-")
 		cmd.Stdin = bytes.NewReader(doc)

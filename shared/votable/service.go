@@ -61,13 +61,10 @@ func appendFixedParam(dst []byte, name, value string) []byte {
 }
 
 func appendParam(dst []byte, p *Param) []byte {
-	field := p.Field
-	if !ucdPattern.MatchString(field.UCD) { // the document would be invalid
-		field.UCD = ""
-	}
+	field := p.Standard()
 	dst = appendValue(appendFieldAttrs(append(dst, "<PARAM"...), &field), "")
 	dst = appendAttr(dst, "ref", p.Column)
-	dst = appendDescription(append(dst, '>'), p.Description)
+	dst = appendDescription(append(dst, '>'), field.Description)
 	return append(appendLimits(dst, p), "</PARAM>\n"...)
 }
 

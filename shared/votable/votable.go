@@ -48,7 +48,7 @@ const (
 	DoubleComplex Datatype = "doubleComplex"
 )
 
-// Field describes a column. Empty strings are left out of the document.
+// Field describes a column. Empty strings are left out of the document. It is written as Standard returns it.
 type Field struct {
 	Name        string
 	Datatype    Datatype

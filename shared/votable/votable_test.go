@@ -293,12 +293,28 @@ func TestVotlint(t *testing.T) {
 	schemas.LintVOTables(t, documents(t)...)
 }
 
+func TestStandardField(t *testing.T) {
+	for given, want := range map[votable.Field]votable.Field{
+		{Unit: "km s-1", UCD: "phot.mag;em.opt.V"}: {Unit: "km.s**-1", UCD: "phot.mag;em.opt.V"},
+		{Unit: "---", UCD: "meta.id;cta:event"}:    {UCD: "meta.id;cta:event"},
+		{Unit: "dex", Description: "Metals"}:       {Description: "Metals (unit: dex)"},
+		{UCD: "velocity"}:                          {Description: "(UCD: velocity)"},
+		{UCD: "meta.main"}:                         {Description: "(UCD: meta.main)"},
+		{UCD: "meta.number;meta.id"}:               {Description: "(UCD: meta.number;meta.id)"},
+		{UCD: "meta.id;"}:                          {Description: "(UCD: meta.id;)"},
+	} {
+		if got := given.Standard(); got != want {
+			t.Errorf("%+v becomes %+v, want %+v", given, got, want)
+		}
+	}
+}
+
 func TestNewWriterRefuses(t *testing.T) {
 	for name, f := range map[string]votable.Field{
 		"no name": {Datatype: votable.Int}, "no datatype": {Name: "a"}, "datatype": {Name: "a", Datatype: "complex"},
 		"array of int": {Name: "a", Datatype: votable.Int, Arraysize: "*"},
 		"arraysize":    {Name: "a", Datatype: votable.Char, Arraysize: "2x*"},
-		"zero":         {Name: "a", Datatype: votable.Char, Arraysize: "0"}, "ucd": {Name: "a", Datatype: votable.Int, UCD: "a b"},
+		"zero":         {Name: "a", Datatype: votable.Char, Arraysize: "0"},
 	} {
 		var out bytes.Buffer
 		if _, err := votable.NewWriter(&out, votable.Meta{Fields: []votable.Field{f}}); !errors.Is(err, votable.ErrField) ||

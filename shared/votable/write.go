@@ -86,10 +86,7 @@ func newColumns(fields []Field) ([]column, error) {
 	return columns, nil
 }
 
-var (
-	sizePattern = lazyregexp.New(`^(?:([1-9][0-9]{0,8})?\*|[1-9][0-9]{0,8}|)$`)
-	ucdPattern  = lazyregexp.New(`^[A-Za-z0-9_.:;-]*$`)
-)
+var sizePattern = lazyregexp.New(`^(?:([1-9][0-9]{0,8})?\*|[1-9][0-9]{0,8}|)$`)
 
 func newColumn(f Field) (column, error) {
 	c := column{Field: f, maxLength: 1}
@@ -98,9 +95,6 @@ func newColumn(f Field) (column, error) {
 	}
 	if strings.TrimSpace(f.Name) == "" {
 		return bad("the name is missing")
-	}
-	if !ucdPattern.MatchString(f.UCD) {
-		return bad("UCD %.80q has characters that are not allowed in UCDs", f.UCD)
 	}
 
 	switch f.Datatype {
@@ -140,8 +134,8 @@ func appendTable(dst []byte, m *Meta) []byte {
 	dst = appendAttr(dst, "utype", m.TableUtype)
 	dst = append(dst, ">\n"...)
 	dst = appendDescription(dst, m.Description)
-	for i := range m.Fields {
-		dst = appendField(dst, &m.Fields[i], readsColumn(m.Services, m.Fields[i].Name))
+	for _, f := range m.Fields {
+		dst = appendField(dst, new(f.Standard()), readsColumn(m.Services, f.Name))
 	}
 	return append(dst, "<DATA><TABLEDATA>\n"...)
 }
