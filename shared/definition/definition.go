@@ -81,6 +81,9 @@ type Definition struct {
 	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`
 	// Ignored are unknown tables that the first release accepted. A definition with them loads; authors must remove them.
 	Ignored config.Errors `toml:"-" json:"-"`
+
+	// HasTypeAsString is set if the content_type of an input is written as a string, and not as a list; see Level.
+	HasTypeAsString bool `toml:"-" json:"-"`
 }
 
 // Licence has SPDX expressions for the code and for its results.
@@ -168,7 +171,7 @@ type Input struct {
 	Usage        string       `toml:"usage" json:"usage"` // one of Usages
 	Title        string       `toml:"title" json:"title,omitempty"`
 	Description  string       `toml:"description" json:"description,omitempty"`
-	ContentType  []string     `toml:"content_type" json:"content_type,omitempty"`
+	ContentType  []string     `toml:"-" json:"content_type,omitempty"`
 	Multiplicity Multiplicity `toml:"multiplicity" json:"multiplicity"`
 	Required     bool         `toml:"-" json:"required"`
 	Default      string       `toml:"default" json:"default,omitempty"`

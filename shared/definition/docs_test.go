@@ -37,6 +37,26 @@ func TestDocumentedExample(t *testing.T) {
 	}
 }
 
+func TestContentTypeOfInput(t *testing.T) {
+	parse := func(value string) (*Definition, error) {
+		return Parse(MainFile, []byte("input = [{ name = 'image', content_type = "+value+" }]\n"+with("")))
+	}
+	for value, level := range map[string]int{`"image/fits"`: LevelNextRelease, `["image/fits"]`: LevelFloor} {
+		d, err := parse(value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := d.Inputs[0].ContentType; !slices.Equal(got, []string{"image/fits"}) || d.Level() != level {
+			t.Errorf("%s gives %q at level %d, want image/fits at level %d", value, got, d.Level(), level)
+		}
+	}
+	for _, value := range []string{`1`, `["image/fits", 1]`, `{ a = "b" }`, `"fits"`, `""`} {
+		if _, err := parse(value); err == nil || !strings.Contains(err.Error(), ":1: input[0].content_type") {
+			t.Errorf("%s: got %v, want an error with the line and the key", value, err)
+		}
+	}
+}
+
 func TestEveryKeyIsDocumented(t *testing.T) {
 	text, err := os.ReadFile(docsPage)
 	if err != nil {

@@ -13,5 +13,10 @@ const (
 )
 
 // Level returns the lowest level of a program that runs the definition correctly. A key that programs of LevelFloor
-// would refuse or misread needs a case here; there is no such key.
-func (d *Definition) Level() int { return LevelFloor }
+// would refuse or misread needs a case here.
+func (d *Definition) Level() int {
+	if d.HasTypeAsString {
+		return LevelNextRelease
+	}
+	return LevelFloor
+}

@@ -81,7 +81,7 @@ func TestLevels(t *testing.T) {
 	keys := 0
 	for _, table := range []any{
 		Definition{}, Licence{}, Person{}, ConfigFile{}, Software{}, Retry{}, Parameter{}, Input{}, Run{}, Exit{}, Output{},
-		resourcesTOML{},
+		resourcesTOML{}, inputTOML{},
 	} {
 		for field := range reflect.TypeOf(table).Fields() {
 			if key := field.Tag.Get("toml"); key != "" && key != "-" {
@@ -89,7 +89,7 @@ func TestLevels(t *testing.T) {
 			}
 		}
 	}
-	if want := 102; keys != want {
+	if want := 103; keys != want {
 		t.Errorf("definitions have %d keys, want %d: let Definition.Level know the new ones, and count them here", keys, want)
 	}
 }

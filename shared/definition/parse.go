@@ -47,7 +47,8 @@ type parameterTOML struct {
 
 type inputTOML struct {
 	Input
-	Required *bool `toml:"required"`
+	Required    *bool `toml:"required"`
+	ContentType any   `toml:"content_type"`
 }
 
 type runTOML struct {
@@ -148,6 +149,10 @@ func (l *lint) convert(doc *document) *Definition {
 
 	for i := range doc.Input {
 		in := newInput(&doc.Input[i])
+		in.ContentType = l.convertContentTypes(fmt.Sprintf("input[%d].content_type", i), doc.Input[i].ContentType)
+		if _, isString := doc.Input[i].ContentType.(string); isString {
+			d.HasTypeAsString = true
+		}
 		in.S3IsID = d.Format < 2 && in.Takes(FromID)
 		d.Inputs = append(d.Inputs, in)
 	}
@@ -479,6 +484,28 @@ func newInput(doc *inputTOML) Input {
 		in.Required = false
 	}
 	return in
+}
+
+// convertContentTypes converts the content_type of an input: a list, or one string as for an output.
+func (l *lint) convertContentTypes(path string, v any) []string {
+	if v == nil {
+		return nil
+	}
+	list, isList := v.([]any)
+	if !isList {
+		list = []any{v}
+	}
+
+	types := []string{}
+	for _, element := range list {
+		text, isString := element.(string)
+		if !isString {
+			l.add(path, `must be a string such as "image/fits", or an array of strings`)
+			return nil
+		}
+		types = append(types, text)
+	}
+	return types
 }
 
 // convertCommand converts run.command, a list of strings, lists of strings and tables.
