@@ -20,6 +20,10 @@ type Problem struct {
 	Why   string `json:"why"`
 	// Missing is set if a required parameter or input was not given. Such a job can be created, but not run.
 	Missing bool `json:"missing,omitempty"`
+	// Hidden is set if the value names a job or sweep that a guest may be able to read after a login.
+	Hidden bool `json:"-"`
+	// Repeated is set if several values were given where only one is allowed.
+	Repeated bool `json:"-"`
 }
 
 // Error returns the problem in one line.
@@ -36,6 +40,11 @@ const maxWrong = 10
 // unchecked returns one problem for all values after the last reported one.
 func unchecked(name string, count int) Problem {
 	return Problem{Name: name, Why: fmt.Sprintf("and %d more values, which were not checked", count)}
+}
+
+func wrongCount(name string, count int, allowed Multiplicity) []Problem {
+	why := fmt.Sprintf("given %d times; allowed: %s", count, allowed)
+	return []Problem{{Name: name, Why: why, Repeated: allowed.Max == 1}}
 }
 
 // withMoreUnknown says in the last of the problems of unknown names how many were left out.
@@ -101,6 +110,13 @@ func (d *Definition) CheckOne(p *Parameter, given []string) ([]string, []Problem
 func (d *Definition) checkTyped(p *Parameter, s string) (string, error) {
 	if d.Reproduction != nil { // another server has stored the value
 		return p.checkStored(s)
+	}
+	if field := d.SODAField(p.Name); field != nil && field.parse != nil {
+		standard, err := field.parse(s)
+		if err != nil {
+			return "", err
+		}
+		s = standard
 	}
 	v, err := p.check(d.Format, s)
 	if p.Verbatim {
@@ -171,6 +187,9 @@ func (d *Definition) groupByParameter(given, byName map[string][]string) (proble
 			byName[in.Name] = in.textOf(append(byName[in.Name], given[name]...))
 			continue
 		}
+		if d.addRegions(name, given[name], byName) {
+			continue
+		}
 		if IsReservedField(name) || slices.Contains(standardFields, strings.ToUpper(name)) {
 			continue
 		}
@@ -181,7 +200,11 @@ func (d *Definition) groupByParameter(given, byName map[string][]string) (proble
 			continue
 		}
 		available := append(parameterNames(d), inputNames(d)...)
-		problems = append(problems, Problem{Name: clip(name), Why: "unknown parameter; available: " + joinNames(available)})
+		why := "unknown parameter"
+		if d.SODAField(name) != nil {
+			why = "this code cannot make such a cut"
+		}
+		problems = append(problems, Problem{Name: clip(name), Why: why + "; available: " + joinNames(available)})
 	}
 	return withMoreUnknown(problems, unknown)
 }
@@ -196,8 +219,7 @@ func (p *Parameter) effective(given []string, check valueCheck) (Value, []Proble
 		return Value{Name: p.Name, Values: slices.Clone(p.Default), Default: true, Secret: p.Secret}, nil
 	}
 	if !p.Multiplicity.Allows(len(given)) {
-		why := fmt.Sprintf("given %d times; allowed: %s", len(given), p.Multiplicity)
-		return Value{}, []Problem{{Name: p.Name, Why: why}}
+		return Value{}, wrongCount(p.Name, len(given), p.Multiplicity)
 	}
 
 	var problems []Problem
@@ -380,7 +402,7 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 		return nil, []Problem{{Name: in.Name, Why: "accepts files or text, but not both"}}
 	}
 	if !in.allowsReferences(given) {
-		return nil, []Problem{{Name: in.Name, Why: fmt.Sprintf("given %d times; allowed: %s", len(given), in.Multiplicity)}}
+		return nil, wrongCount(in.Name, len(given), in.Multiplicity)
 	}
 
 	var problems []Problem

@@ -49,6 +49,7 @@ type Definition struct {
 	Description string        `toml:"description" json:"description,omitempty"`
 	Type        string        `toml:"type" json:"type,omitempty"` // one of ActivityTypes
 	Subtype     string        `toml:"subtype" json:"subtype,omitempty"`
+	Standard    string        `toml:"standard" json:"standard,omitempty"` // "" or SODA
 	Doc         string        `toml:"doc" json:"doc,omitempty"`
 	Cite        []string      `toml:"cite" json:"cite,omitempty"` // "bibcode:…", "doi:…", "ascl:…"
 	Licence     Licence       `toml:"licence" json:"licence,omitzero"`

@@ -15,7 +15,8 @@ const (
 // Level returns the lowest level of a program that runs the definition correctly. A key that programs of LevelFloor
 // would refuse or misread needs a case here.
 func (d *Definition) Level() int {
-	if d.HasTypeAsString {
+	// No agent acts on the standard, but older ones refuse a definition with an unknown key.
+	if d.HasTypeAsString || d.Standard != "" {
 		return LevelNextRelease
 	}
 	return LevelFloor

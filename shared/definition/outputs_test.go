@@ -89,7 +89,7 @@ func TestLevels(t *testing.T) {
 			}
 		}
 	}
-	if want := 103; keys != want {
+	if want := 104; keys != want {
 		t.Errorf("definitions have %d keys, want %d: let Definition.Level know the new ones, and count them here", keys, want)
 	}
 }

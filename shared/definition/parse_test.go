@@ -182,7 +182,7 @@ file = "a.txt"
 	want := `se/definition.toml:1: format: unknown format 3; supported: 1 to 2
 se/definition.toml:2: name: must be lower-case words joined by hyphens, such as "source-extractor", at most 48 characters
 se/definition.toml:3: version: must be one to three numbers joined by dots, such as "1.2.0"
-se/definition.toml:4: titel: unknown key; allowed: format, name, version, aliases, title, description, type, subtype, doc, cite, licence, people, files, config, software, duration, retention, retry, checkpoint, output, opus, resources, parameter, input, run, test, packages, script, reproduction
+se/definition.toml:4: titel: unknown key; allowed: format, name, version, aliases, title, description, type, subtype, standard, doc, cite, licence, people, files, config, software, duration, retention, retry, checkpoint, output, opus, resources, parameter, input, run, test, packages, script, reproduction
 se/definition.toml:5: type: unknown value "Observing"; supported: Observation, Simulation, Reduction, Calibration, Reconstruction, Selection, Analysis
 se/definition.toml:6: files[0]: must be a relative path without "..", such as "data/list.txt"
 se/definition.toml:6: files[2]: "run.sh" is a duplicate; definition.toml is always part of a definition

@@ -65,6 +65,7 @@ func (l *lint) checkDefinition(d *Definition) {
 	l.checkOutputs(d)
 	l.checkCheckpoint(d)
 	l.checkPathConflicts(d)
+	l.checkStandard(d)
 	l.checkOpus(d)
 	l.checkScript(d)
 	l.checkReproduction(d)
