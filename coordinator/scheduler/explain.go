@@ -186,10 +186,16 @@ func (s *Scheduler) explainRefusals(online *survey, needs *shape.Needs) string {
 		}
 		texts = append(texts, r.text)
 	}
-	if more := found.count - len(texts); more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more sites", more))
+	return "no online site can run it: " + joinRefusals(texts, found.count)
+}
+
+// joinRefusals joins the texts of the first of count sites.
+func joinRefusals(texts []string, count int) string {
+	text := strings.Join(texts, "; ")
+	if more := count - len(texts); more > 0 {
+		text += fmt.Sprintf("; and %d more sites", more)
 	}
-	return "no online site can run it: " + strings.Join(texts, "; ")
+	return text
 }
 
 // refusals returns nil if a site can run the jobs. Sites that may run them later come first: downtimes, offline sites,

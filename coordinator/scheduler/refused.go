@@ -37,14 +37,12 @@ func (s *Scheduler) resumedSites(v *state.View) (*resumed, error) {
 	}
 	all := new(resumed)
 	for _, record := range sites {
-		silence, isOffline := s.cfg.Presence.Offline(record.Name, briefSilence)
-		isGone := isOffline && silence > briefSilence && record.DowntimeAt(s.cfg.Now().UnixMicro()) == nil
-		if record.RevokedUs > 0 || isGone {
+		if record.RevokedUs > 0 || s.isGone(record) {
 			continue
 		}
 		site := shape.Site{Name: record.Name, Poll: s.cfg.Sites.LastPoll(record.Name)}
 		if site.Poll == nil {
-			if !isOffline && record.Owner == "" {
+			if s.isAwaited(record) {
 				all.awaited = append(all.awaited, site.Name)
 			}
 			continue
@@ -54,14 +52,33 @@ func (s *Scheduler) resumedSites(v *state.View) (*resumed, error) {
 			return nil, err
 		}
 		s.applyRules(rules, &site)
-		site.Downtime, site.Poll.Drain, site.Poll.Problem = nil, false, ""
-		site.Poll.Accepts = slices.Clone(site.Poll.Accepts)
-		for i := range site.Poll.Accepts {
-			site.Poll.Accepts[i].Problem = ""
-		}
-		all.known = append(all.known, site)
+		all.known = append(all.known, *afterPause(site))
 	}
 	return all, nil
+}
+
+// isGone reports whether a site has been offline for so long, and without a plan, that no job waits for it.
+func (s *Scheduler) isGone(record *state.Site) bool {
+	silence, isOffline := s.cfg.Presence.Offline(record.Name, briefSilence)
+	return isOffline && silence > briefSilence && record.DowntimeAt(s.cfg.Now().UnixMicro()) == nil
+}
+
+// isAwaited reports whether the first poll of a site that this process has not heard of may still come.
+func (s *Scheduler) isAwaited(record *state.Site) bool {
+	_, isOffline := s.cfg.Presence.Offline(record.Name, briefSilence)
+	return !isOffline && record.Owner == ""
+}
+
+// afterPause returns a site as it will be when it takes jobs again.
+func afterPause(site shape.Site) *shape.Site {
+	poll := *site.Poll
+	poll.Drain, poll.Problem = false, ""
+	poll.Accepts = slices.Clone(poll.Accepts)
+	for i := range poll.Accepts {
+		poll.Accepts[i].Problem = ""
+	}
+	site.Downtime, site.Poll = nil, &poll
+	return &site
 }
 
 // others returns the sites for which a job waits that some have refused.
