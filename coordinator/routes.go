@@ -62,6 +62,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 		Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
 		Studies: s.studies(guard), Guard: guard, BudgetWarnings: s.usage.Warnings,
 		SilentSince: s.presence.SilentSince, Explain: s.scheduler.Explain, Available: s.ready, Started: time.Now(),
+		Outage: s.scheduler.Outage,
 	}
 	provSAP := apiprov.New(apiprov.Config{Provenance: records, Crates: crates, Studies: lists.Studies})
 	return []api.RouteGroup{

@@ -3,7 +3,7 @@
 // in its function AddRoutes:
 //
 //	uws    /rest, /capabilities, /availability    UWS 1.1 and VOSI
-//	       /sync, /descriptor                     DALI and DataLink
+//	       /sync, /descriptor, /vo                DALI and DataLink; see entrance.go for /vo and /auth
 //	rest   /api/v1                                JSON for the command line and portals
 //	prov   /provsap, /id, /prov, /ns              provenance
 //	opus   /opus                                  the answers of OPUS, Consort's predecessor
@@ -189,7 +189,7 @@ func New(cfg Config) (*Server, error) {
 	s.app.Server().ExpectHandler = answerExpect(s.app.Server().Handler, cfg.Former.Uploads)
 	s.app.Server().ConnState = markIdle
 
-	s.app.Use(s.handleRequest, s.allowPortals, s.checkProtocol, s.prepareAnswer, s.listNodes)
+	s.app.Use(s.handleRequest, enter, s.allowPortals, s.checkProtocol, s.prepareAnswer, s.listNodes)
 	s.app.Get("/healthz", health(func() error { return nil }, func() string { return "" }))
 	s.app.Get("/readyz", health(cfg.Ready, cfg.Notice))
 	s.app.Get(embedScript, page.SendEmbedScript)
@@ -197,7 +197,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Owner != nil {
 		s.app.Get(ownerLoginPath, cfg.Owner.logIn)
 	}
-	s.app.Use(s.checkFormer, s.catchUp, s.authenticate, s.refuseCrossOrigin)
+	s.app.Use(s.checkFormer, s.catchUp, s.authenticate, s.challengeGuests, s.refuseCrossOrigin)
 	for _, surface := range cfg.Routes {
 		surface.AddRoutes(s.app)
 	}

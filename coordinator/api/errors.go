@@ -74,6 +74,9 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 			Detail: f.Message, Code: f.Code, RequestID: request.ID(c), Errors: httperror.FieldProblems(err),
 		})
 	}
+	if request.GetInfo(c).Entrance.Service {
+		f.Message = errorLabel(f.Status, err) + ": " + f.Message
+	}
 	c.Set(fiber.HeaderContentType, fiber.MIMETextPlainCharsetUTF8)
 	return c.SendString(strings.ToValidUTF8(f.Message, "\uFFFD") + "\n")
 }

@@ -7,6 +7,7 @@ import (
 
 	"consort/coordinator/api/request"
 	"consort/shared/lazyregexp"
+	"consort/shared/uws"
 )
 
 // uploadRoutes match the requests that can have large files. Their handlers change nothing before they read the body.
@@ -19,7 +20,8 @@ var uploadRoutes = lazyregexp.New(
 // more matches further uploads, and may be nil.
 func answerExpect(handle fasthttp.RequestHandler, more *lazyregexp.Regexp) func(*fasthttp.RequestCtx) int {
 	return func(ctx *fasthttp.RequestCtx) int {
-		route := string(ctx.Method()) + " " + string(ctx.URI().PathOriginal())
+		path, _ := uws.PlainPath(string(ctx.URI().PathOriginal()))
+		route := string(ctx.Method()) + " " + path
 		isUpload := uploadRoutes.MatchString(route) || more != nil && more.MatchString(route)
 		if ctx.Request.Header.ContentLength() <= 0 || !isUpload {
 			return http.StatusContinue

@@ -30,6 +30,7 @@ import (
 	"consort/shared/siteapi"
 	"consort/shared/telemetry"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 const requestIDHeader = "X-Request-Id"
@@ -242,11 +243,16 @@ const statusPath = userapi.APIPrefix + "/cluster"
 // nodesPrefix is where operators remove a node. A dead node can keep the others from starting after an upgrade.
 const nodesPrefix = statusPath + "/nodes/"
 
+// isCodeAvailability reports whether a path is /vo/<name>/availability, which must also answer without a leader.
+func isCodeAvailability(path string) bool {
+	return isBelow(path, uws.ServicePrefix) && strings.HasSuffix(path, "/availability")
+}
+
 // catchUp makes the whole request linearizable, with its tokens, rights and definitions.
 func (s *Server) catchUp(c *fiber.Ctx) error {
 	switch {
 	case s.cfg.CatchUp == nil, strings.HasPrefix(c.Path(), "/static/"), c.Path() == "/availability":
-	case c.Path() == statusPath:
+	case c.Path() == statusPath, isCodeAvailability(c.Path()):
 		ctx, cancel := context.WithTimeout(c.UserContext(), time.Second)
 		_, _ = s.cfg.CatchUp(ctx)
 		cancel()

@@ -12,12 +12,13 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 // portalPaths are the paths, with all below them, that pages of the listed origins may call (CORS).
 var portalPaths = []string{
 	userapi.APIPrefix, "/rest", "/sync", "/embed", embedScript,
-	"/provsap", "/descriptor", "/capabilities", "/availability",
+	"/provsap", "/descriptor", "/capabilities", "/availability", uws.ServicePrefix, uws.LoginPrefix,
 }
 
 const embedScript = "/embed.js"

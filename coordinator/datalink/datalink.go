@@ -1,14 +1,16 @@
 // Package datalink describes codes as services of IVOA DataLink, so that a row of a table can open the form of a code.
-// Clients call such a service by GET, so its address is always that of the form, and never starts a job. Package
-// votable writes the descriptors.
+// Clients call such a service by GET, so its address is that of the form, and starts no job. Only a code that declares
+// SODA is called directly. Package votable writes the descriptors.
 package datalink
 
 import (
 	"cmp"
 	"net/url"
+	"slices"
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/uws"
 	"consort/shared/votable"
 )
 
@@ -27,6 +29,22 @@ func Describe(base, ref string, d *definition.Definition, columns map[string]str
 	for i := range d.Parameters {
 		if p := &d.Parameters[i]; !p.Secret {
 			s.Params = append(s.Params, parameterParam(p, columns[p.Name]))
+		}
+	}
+	return s
+}
+
+// AsSODA turns the descriptor of a code with that standard into one whose address, syncURL, returns the cutout.
+func AsSODA(s votable.Service, d *definition.Definition, syncURL string) votable.Service {
+	main := d.Main()
+	s.StandardID, s.AccessURL, s.ContentType = uws.StandardSODASync, syncURL, main.TypeOf(main.File)
+	s.Description = d.Title
+
+	s.Params = slices.Clone(s.Params)
+	for i := range s.Params {
+		p := &s.Params[i]
+		if field := d.SODAField(p.Name); field != nil {
+			p.Name, p.UCD, p.Unit = field.Name, field.UCD, field.Unit
 		}
 	}
 	return s

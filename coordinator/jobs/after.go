@@ -142,8 +142,8 @@ func (s *Service) findTarget(v *state.View, p auth.Principal, target string, isE
 	}
 	switch len(found) {
 	case 0:
-		return nil, invalidAfter("there is no job or sweep %.100q that you may read; --after takes JOB, SWEEP, SWEEP_ROW "+
-			"or none, and the prefixes afterok:, afterany:, afternotok:, after: and aftercorr:", target)
+		return nil, hidden(invalidAfter("there is no job or sweep %.100q that you may read; --after takes JOB, SWEEP, "+
+			"SWEEP_ROW or none, and the prefixes afterok:, afterany:, afternotok:, after: and aftercorr:", target))
 	case 1:
 		return &command.Dependency{Source: found[0].Id}, nil
 	}

@@ -128,7 +128,7 @@ func (s *Service) awaitSweep(
 	})
 	switch {
 	case errors.Is(err, command.ErrNotFound), err == nil && !s.mayReadSweep(p, sweep):
-		return nil, invalidInput(declared.Name, "there is no sweep %q that you may read", parts.Sweep)
+		return nil, hidden(invalidInput(declared.Name, "there is no sweep %q that you may read", parts.Sweep))
 	case err != nil:
 		return nil, err
 	}

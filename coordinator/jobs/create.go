@@ -74,6 +74,8 @@ type CreateRequest struct {
 	Ignored []string
 	// Sources is a userapi.StoredSources.ID. A request with other sources still counts as the same request.
 	Sources string
+	// Admit can refuse a correct request that would add a job. It gets the job as Plan returns it. May be nil.
+	Admit func(*Job) error
 }
 
 // Created is the answer to a CreateRequest.
@@ -128,6 +130,9 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 		made, err = s.reuse(ctx, p, r.Key, hash, body)
 	}
 	if made == nil && err == nil {
+		err = s.admit(p, r, body)
+	}
+	if made == nil && err == nil {
 		made, err = s.propose(ctx, p, r.Key, hash, body)
 	}
 	if err != nil {
@@ -135,6 +140,20 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	}
 	made.Doubts = append(doubts, made.Doubts...)
 	return made, nil
+}
+
+// admit calls r.Admit, unless the command will be refused for good.
+func (s *Service) admit(p auth.Principal, r CreateRequest, body *command.CreateJob) error {
+	if r.Admit == nil {
+		return nil
+	}
+	published, err := s.cfg.Definitions.Get(body.Definition + "@" + body.Version)
+	if err != nil || published.Closed != "" {
+		return err
+	}
+	planned := Plan(p, published, r.Request)
+	planned.Spec.Inputs = body.Inputs // links to this server are no URLs any more
+	return r.Admit(planned)
 }
 
 // Check reports what is wrong with a request, like Create, but creates nothing. Only with complete, missing values are

@@ -130,11 +130,13 @@ func (s *Service) jobInput(
 		return nil, invalidInput(declared.Name, "%.100q is not of the form consort:<job>/<result>", ref.Ref)
 	}
 	j, err := s.Get(ctx, p, "", job)
-	if errors.Is(err, command.ErrNotFound) || errors.Is(err, auth.ErrForbidden) ||
-		errors.Is(err, auth.ErrUnauthenticated) {
-		return nil, invalidInput(declared.Name, "there is no job %s that you may read", job)
-	}
-	if err != nil {
+	const noJob = "there is no job %s that you may read"
+	switch {
+	case errors.Is(err, auth.ErrUnauthenticated):
+		return nil, hidden(invalidInput(declared.Name, noJob, job))
+	case errors.Is(err, command.ErrNotFound), errors.Is(err, auth.ErrForbidden):
+		return nil, invalidInput(declared.Name, noJob, job)
+	case err != nil:
 		return nil, err
 	}
 	if in := j.Definition.Input(name); in != nil && (ref.NamesInput() || !j.isResult(name)) {
@@ -216,7 +218,8 @@ func (s *Service) copyInput(
 	p auth.Principal, declared *definition.Input, j *Job, old *command.Input,
 ) (*command.Input, error) {
 	if isHidden(old) {
-		return nil, invalidInput(declared.Name, "this input file of job %s was produced by a job that you may not read", j.Id)
+		return nil, hidden(
+			invalidInput(declared.Name, "this input file of job %s was produced by a job that you may not read", j.Id))
 	}
 	if old.Stayed && j.noTransfers {
 		return nil, invalidInput(declared.Name, "%v", errNoTransfers)

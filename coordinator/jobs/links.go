@@ -16,6 +16,7 @@ import (
 	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
+	"consort/shared/uws"
 )
 
 // This file recognises links to files of this cluster. A site could not fetch them, because it lacks the user's login.
@@ -59,7 +60,7 @@ func (s *Service) resolveLinks(
 			if errors.Is(err, command.ErrNotFound) || errors.Is(err, auth.ErrForbidden) ||
 				errors.Is(err, auth.ErrUnauthenticated) {
 				problems = append(problems, definition.Problem{
-					Name: in.Name, Value: usertext.Clip(text, 200),
+					Name: in.Name, Value: usertext.Clip(text, 200), Hidden: errors.Is(err, auth.ErrUnauthenticated),
 					Why: "is a link to a file on this server that does not exist or that you may not read",
 				})
 			} else if err != nil {
@@ -132,6 +133,7 @@ var (
 
 // referenceAt returns the reference to the file at a path of this server, or "". Logs and provenance have none.
 func referenceAt(path string) string {
+	path, _ = uws.PlainPath(path)
 	if m := uwsInputPath.FindStringSubmatch(path); m != nil && ids.ValidJob(m[1]) {
 		return definition.ResultScheme + m[1] + "/" + definition.InputPrefix + m[2] + "/" + cmp.Or(m[3], "1")
 	}

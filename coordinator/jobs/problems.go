@@ -40,6 +40,15 @@ func invalidInput(name, format string, args ...any) error {
 	return &InvalidError{[]definition.Problem{{Name: name, Why: fmt.Sprintf(format, args...)}}}
 }
 
+// hidden marks the problems of an error as those that a login might solve.
+func hidden(err error) error {
+	problems := problemsOf(err)
+	for i := range problems {
+		problems[i].Hidden = true
+	}
+	return err
+}
+
 // problemsOf returns the problems of an error, so that one error can report those of several values.
 func problemsOf(err error) []definition.Problem {
 	var invalid *InvalidError

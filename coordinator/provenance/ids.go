@@ -117,7 +117,7 @@ func parseName(id, authority string) (prov.QName, bool) {
 	return q, err == nil
 }
 
-// parseJobURL reads the URL of a job in a job list: …/rest/<name>/<job>.
+// parseJobURL reads the URL of a job in a job list: …/rest/<name>/<job> or …/vo/<name>/async/<job>.
 func parseJobURL(text string) (prov.QName, bool) {
 	u, err := url.Parse(text)
 	if err != nil {
@@ -125,7 +125,8 @@ func parseJobURL(text string) (prov.QName, bool) {
 	}
 	parts := strings.Split(strings.Trim(u.Path, "/"), "/")
 	n := len(parts)
-	if n < 3 || parts[n-3] != "rest" || !ids.ValidJob(parts[n-1]) {
+	isInList := n >= 3 && parts[n-3] == "rest" || n >= 4 && parts[n-4] == "vo" && parts[n-2] == "async"
+	if !isInList || !ids.ValidJob(parts[n-1]) {
 		return prov.QName{}, false
 	}
 	return prov.JobID(parts[n-1]), true

@@ -171,7 +171,7 @@ func (c *Client) FindID(ctx context.Context, text string) (string, error) {
 }
 
 // jobAddress finds the id in the address of a job, or of a part of it, in a browser, UWS or the JSON API.
-var jobAddress = lazyregexp.New(`^[^?#]*?/(?:rest/[^/]+|jobs)/([jJ][0-9A-Za-z]+)(?:[/?#]|$)`)
+var jobAddress = lazyregexp.New(`^[^?#]*?/(?:rest/[^/]+|vo/[^/]+/async|jobs)/([jJ][0-9A-Za-z]+)(?:[/?#]|$)`)
 
 // findPrefix searches the jobs that the user can list, which are all for operators, and those that are shared with the
 // user.

@@ -12,6 +12,8 @@ const (
 	StandardUWS          = "ivo://ivoa.net/std/UWS#rest-1.1"
 	StandardCapabilities = "ivo://ivoa.net/std/VOSI#capabilities"
 	StandardAvailability = "ivo://ivoa.net/std/VOSI#availability"
+	StandardSODASync     = "ivo://ivoa.net/std/SODA#sync-1.0"
+	StandardSODAAsync    = "ivo://ivoa.net/std/SODA#async-1.0"
 	// StandardSync is our own: DALI has no identifier for a synchronous endpoint as such.
 	StandardSync = "https://w3id.org/consort/std#dali-sync"
 )

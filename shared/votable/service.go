@@ -13,6 +13,7 @@ type Service struct {
 	ID          string // for the column service_def of a table of links; may be empty
 	Name        string
 	Description string
+	StandardID  string // may be empty
 	AccessURL   string
 	ContentType string // of the answer
 	Params      []Param
@@ -45,6 +46,9 @@ func appendService(dst []byte, s *Service) []byte {
 	dst = appendAttr(dst, "ID", s.ID)
 	dst = appendAttr(dst, "name", s.Name)
 	dst = appendDescription(append(dst, ">\n"...), s.Description)
+	if s.StandardID != "" {
+		dst = appendFixedParam(dst, "standardID", s.StandardID)
+	}
 	dst = appendFixedParam(dst, "accessURL", s.AccessURL)
 	dst = appendFixedParam(dst, "contentType", s.ContentType)
 

@@ -25,6 +25,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
 	"consort/shared/meter"
+	"consort/shared/uws"
 )
 
 // MaxSegment is the maximum length in bytes of one decoded segment of a path.
@@ -36,6 +37,7 @@ type Info struct {
 	Principal auth.Principal // the verified caller
 	Base      string         // scheme and host of absolute links, without a trailing slash
 	Client    string         // IP address of the client, not of a proxy
+	Entrance  uws.Entrance   // the form of the address that the client has used
 	CanLogin  bool           // there are users
 	IsAuthor  bool           // the principal may publish definitions
 

@@ -22,7 +22,7 @@ import (
 
 // createJob creates a job from the form and the query (UWS 1.1, section 2.2.3.1).
 func (h *Handlers) createJob(c *fiber.Ctx) error {
-	t, err := h.create(c, func(form *request.Form, _ string) (bool, error) { return takeRun(form) })
+	t, err := h.create(c, nil, func(form *request.Form, _ string) (bool, error) { return takeRun(form) })
 	if err != nil {
 		return err
 	}
@@ -30,8 +30,10 @@ func (h *Handlers) createJob(c *fiber.Ctx) error {
 }
 
 // create creates a job in the list of the path, and sets the headers about it. shallRun gets the form, and the
-// reference to the definition.
-func (h *Handlers) create(c *fiber.Ctx, shallRun func(form *request.Form, ref string) (bool, error)) (target, error) {
+// reference to the definition. admit is that of jobs.CreateRequest.
+func (h *Handlers) create(
+	c *fiber.Ctx, admit func(*jobs.Job) error, shallRun func(form *request.Form, ref string) (bool, error),
+) (target, error) {
 	ref, name, err := h.readListName(c)
 	if err != nil {
 		return target{}, err
@@ -42,7 +44,7 @@ func (h *Handlers) create(c *fiber.Ctx, shallRun func(form *request.Form, ref st
 	if err := h.Guard.Allow(p, auth.CreateJob, auth.Definition(name)); err != nil {
 		return target{}, err
 	}
-	r := jobs.CreateRequest{Definition: ref}
+	r := jobs.CreateRequest{Definition: ref, Admit: admit}
 	if r.Key, err = request.IdempotencyKey(c); err != nil {
 		return target{}, err
 	}

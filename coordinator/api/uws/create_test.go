@@ -78,8 +78,8 @@ func TestBadCreate(t *testing.T) {
 		path, kind string
 		body       string
 	}{
-		"unknown list":            {404, "/rest/nothing", form, ""},
-		"unknown version":         {404, "/rest/probe@9", form, ""},
+		"unknown list":            {401, "/rest/nothing", form, ""},
+		"unknown version":         {401, "/rest/probe@9", form, ""},
 		"nonsense version":        {404, "/rest/probe@x%2Fy", form, ""},
 		"name with slash":         {404, "/rest/a%2Fb", form, ""},
 		"name with NUL":           {404, "/rest/a%00b", form, ""},

@@ -18,11 +18,7 @@ import (
 // each input or parameter that a column fills. An empty table has these columns, because a reference to a missing ID
 // would make the document invalid.
 func (h *Handlers) getDescriptor(c *fiber.Ctx) error {
-	ref, err := h.readListRef(c)
-	if err != nil {
-		return err
-	}
-	published, err := h.Definitions.Find(request.Principal(c), ref)
+	ref, published, err := h.readCode(c)
 	if err != nil {
 		return err
 	}
@@ -32,6 +28,9 @@ func (h *Handlers) getDescriptor(c *fiber.Ctx) error {
 	}
 
 	service := datalink.Describe(request.Base(c), ref, published.Definition, columns)
+	if published.Definition.Standard == definition.SODA {
+		service = datalink.AsSODA(service, published.Definition, serviceURL(c, ref, "sync"))
+	}
 	meta := votable.Meta{
 		Description: "Columns that the descriptor refers to. Copy only the RESOURCE of the type meta into your table.",
 		Services:    []votable.Service{service},
@@ -90,10 +89,16 @@ func readColumns(c *fiber.Ctx, d *definition.Definition) (map[string]string, err
 	return columns, nil
 }
 
-// obsCoreColumns fills the first input that an archive can fill, from the usual column of ObsCore.
+// obsCoreColumns fills the first input that an archive can fill, from the usual column of ObsCore. For SODA, it
+// fills the dataset's ID.
 func obsCoreColumns(d *definition.Definition) map[string]string {
+	isSODA := d.Standard == definition.SODA
+	if p := d.Parameter(definition.SODADataset); isSODA && p != nil {
+		return map[string]string{p.Name: "obs_publisher_did"}
+	}
 	for _, in := range d.Inputs {
 		switch {
+		case isSODA && d.SODAField(in.Name) == nil:
 		case in.Takes(definition.FromID):
 			return map[string]string{in.Name: "obs_publisher_did"}
 		case in.Takes(definition.FromURL):

@@ -37,7 +37,7 @@ func TestDescriptor(t *testing.T) {
 	} {
 		w.WantWords(w.Want(http.StatusBadRequest, w.Get("/descriptor/cutout?"+query)).Text(), words)
 	}
-	w.Want(http.StatusNotFound, w.Get("/descriptor/nope"))
+	w.Want(http.StatusNotFound, w.GetAs(coordtest.Alice, "/descriptor/nope"))
 	if testenv.SlowTier() {
 		schemas.Validate(t, schemas.VOTable, documents...)
 	}

@@ -48,10 +48,23 @@ func (standard) Translate(*fiber.Ctx, *jobs.Job, string, *uws.Job) error { retur
 func (standard) Start(document []byte) []byte                            { return document }
 
 func (standard) ListURL(c *fiber.Ctx, name string) string {
-	return request.Base(c) + request.EscapePath("rest", name)
+	return request.Base(c) + entrance(c).ListPath(escapeRef(name))
 }
 
 func (standard) ReadForm(c *fiber.Ctx, d *definition.Definition, store request.Store) (*request.Form, []string, error) {
 	form, err := request.ParseFormAndQuery(c, request.JobLimits(d), store)
 	return form, nil, err
 }
+
+func syncURL(c *fiber.Ctx, ref string) string {
+	return request.Base(c) + entrance(c).SyncPath(escapeRef(ref))
+}
+
+// serviceURL returns the address of an endpoint of a code's DALI service.
+func serviceURL(c *fiber.Ctx, ref, endpoint string) string {
+	return request.Base(c) + entrance(c).ServicePath(escapeRef(ref), endpoint)
+}
+
+func entrance(c *fiber.Ctx) uws.Entrance { return request.GetInfo(c).Entrance }
+
+func escapeRef(ref string) string { return request.EscapePath(ref)[len("/"):] }

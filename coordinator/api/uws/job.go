@@ -151,7 +151,8 @@ func (h *Handlers) applyOtherFields(c *fiber.Ctx, j *state.Job, t target, form *
 	known := request.Pairs{}.Form()
 	for _, sent := range form.Names() {
 		name := h.Dialect.Parameter(d, sent)
-		if d.Parameter(name) != nil || d.Input(name) != nil || setting.Find(strings.ToUpper(name)) != nil ||
+		isValue := d.Parameter(name) != nil || d.Input(name) != nil || d.SODAField(name) != nil
+		if isValue || setting.Find(strings.ToUpper(name)) != nil ||
 			strings.HasPrefix(strings.ToLower(name), definition.ResourcePrefix) {
 			for _, value := range form.TakeAll(sent) {
 				known.Add(name, value)

@@ -75,7 +75,7 @@ func TestList(t *testing.T) {
 		}
 	}
 	w.status(200, w.Get("/rest/probe/"))
-	w.status(404, w.Get("/rest/nothing"))
+	w.status(401, w.Get("/rest/nothing"))
 	for _, accept := range []string{"*/*", "text/xml", "application/xml,text/plain", "text/html,application/xhtml+xml"} {
 		w.status(200, w.Do(coordtest.Request{Method: "GET", Path: "/rest/probe", Header: http.Header{"Accept": {accept}}}))
 	}
@@ -133,9 +133,7 @@ func TestMethods(t *testing.T) {
 	}
 	unknown := w.URL + "/rest/probe/" + ids.NewJob(time.Now())
 	other := strings.Replace(job, "/rest/probe/", "/rest/many/", 1)
-	for _, base := range []string{
-		unknown, other, w.URL + "/rest/probe/xyz", w.URL + "/rest/nothing/" + ids.NewJob(time.Now()),
-	} {
+	for _, base := range []string{unknown, other, w.URL + "/rest/probe/xyz"} {
 		for _, child := range append(children, "/error", "/results/answer", "/results/answer/answer.txt") {
 			w.status(404, w.Get(base+child))
 		}

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
+	"consort/coordinator/scheduler"
 	"consort/shared/definition"
 	"consort/shared/uws"
 	"consort/shared/votable"
@@ -65,7 +66,8 @@ func mayBeFromBrowser(c *fiber.Ctx) bool {
 }
 
 func (h *Handlers) runSync(c *fiber.Ctx) error {
-	t, err := h.create(c, func(form *request.Form, ref string) (bool, error) {
+	admit := func(j *jobs.Job) error { return h.refuseInOutage(c, j) }
+	t, err := h.create(c, admit, func(form *request.Form, ref string) (bool, error) {
 		_, err := takeRun(form)
 		return true, cmp.Or(err, h.checkResponseFormat(form, ref))
 	})
@@ -73,6 +75,37 @@ func (h *Handlers) runSync(c *fiber.Ctx) error {
 		return err
 	}
 	return h.answerSync(c, t, 0)
+}
+
+// drainRetry is the Retry-After for sites that are drained, which has no planned end.
+const drainRetry = 10 * time.Minute
+
+// refuseInOutage refuses a job for whose result the client would wait in vain.
+func (h *Handlers) refuseInOutage(c *fiber.Ctx, j *jobs.Job) error {
+	outage, err := h.Outage(j)
+	if err != nil || outage == nil {
+		return err
+	}
+
+	wait := drainRetry
+	if !outage.Until.IsZero() {
+		wait = max(0, time.Until(outage.Until)) + time.Second // rounded up
+	}
+	c.Set(fiber.HeaderRetryAfter, strconv.Itoa(int(wait.Seconds())))
+	return &httperror.Error{
+		Status: http.StatusServiceUnavailable, Code: "sites-closed",
+		Message: h.outageText(c, outage) + "\nNo job was created. Try again later, or queue the job at " +
+			h.Dialect.ListURL(c, j.Definition.Name),
+	}
+}
+
+// outageText describes an outage. It names the sites only to callers who may see them.
+func (h *Handlers) outageText(c *fiber.Ctx, outage *scheduler.Outage) string {
+	const text = "no site can run the job at present"
+	if h.Guard.Allow(request.Principal(c), auth.ReadSites, auth.Cluster) != nil {
+		return text
+	}
+	return text + ": " + outage.Reason
 }
 
 // shortFormats are the short values of RESPONSEFORMAT (DALI 1.1, section 3.4.3), with their media types.
@@ -137,7 +170,7 @@ func (h *Handlers) answerSync(c *fiber.Ctx, t target, round int) error {
 		return err
 	}
 	if err != nil || isActive(j) {
-		again := request.Base(c) + request.EscapePath("sync", t.list, t.id)
+		again := syncURL(c, t.list) + request.EscapePath(t.id)
 		return response.SeeOther(c, again+"?round="+strconv.Itoa(max(round, 0)+1))
 	}
 
@@ -145,6 +178,9 @@ func (h *Handlers) answerSync(c *fiber.Ctx, t target, round int) error {
 		return h.syncError(j, t.url)
 	}
 	main := j.Output(j.Definition.Main().Name)
+	if main == nil && j.Definition.Standard == definition.SODA { // the cut has no pixels (SODA 1.0, section 5.1)
+		return c.SendStatus(http.StatusNoContent)
+	}
 	if main == nil {
 		return httperror.NotFound("the job has completed without its main result; see " + t.url)
 	}

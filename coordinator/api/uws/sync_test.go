@@ -82,7 +82,7 @@ func TestSyncErrors(t *testing.T) {
 	} {
 		w.WantWords(w.Want(http.StatusBadRequest, w.Get("/sync/trial?"+query)).Text(), words)
 	}
-	w.Want(http.StatusNotFound, w.Get("/sync/nope"))
+	w.Want(http.StatusNotFound, w.GetAs(coordtest.Alice, "/sync/nope"))
 
 	draft := "/sync/trial/" + coordtest.JobID(w.CreateAs(coordtest.Alice, "trial"))
 	w.Want(http.StatusForbidden, w.GetAs(coordtest.Bob, draft))

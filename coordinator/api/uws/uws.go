@@ -1,6 +1,6 @@
 // Package uws is the API of UWS 1.1: job lists at /rest/<name>, and everything below them. It also has the VOSI
 // documents, DALI's /sync/<name>, and DataLink's service descriptors. Package jobs does what the requests ask for, and
-// shared/uws writes the documents.
+// shared/uws writes the documents. The same handlers serve /vo/<name>/async and /vo/<name>/sync; see uws.PlainPath.
 //
 // Each definition has a job list. Its address has the name of the definition, one of its aliases, or <name>@<version>:
 // a job created there uses that version. Links always have the name.
@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
+	"consort/coordinator/scheduler"
 	"consort/coordinator/state"
 	"consort/coordinator/studies"
 	"consort/shared/ids"
@@ -39,6 +40,8 @@ type Config struct {
 	SilentSince func(site string) time.Time
 	// Explain returns why a job is in its phase, for its user. It may return "". Nil: the reason in the job's record.
 	Explain func(*state.Job) string
+	// Outage returns the downtimes and drains for which a job would wait, or nil. May be nil.
+	Outage func(*jobs.Job) (*scheduler.Outage, error)
 	// BudgetWarnings returns what a user must know about budgets when it creates a job. May be nil.
 	BudgetWarnings func(auth.Principal) []string
 	// Available returns why the service accepts no jobs, or nil if it does. May be nil.
@@ -61,6 +64,9 @@ func New(cfg Config) *Handlers {
 	if cfg.SilentSince == nil {
 		cfg.SilentSince = func(string) time.Time { return time.Time{} }
 	}
+	if cfg.Outage == nil {
+		cfg.Outage = func(*jobs.Job) (*scheduler.Outage, error) { return nil, nil }
+	}
 	if cfg.Available == nil {
 		cfg.Available = func() error { return nil }
 	}
@@ -74,6 +80,8 @@ func New(cfg Config) *Handlers {
 func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/capabilities", h.getCapabilities)
 	r.Get("/availability", h.getAvailability)
+	r.Get(uws.ServicePrefix+"/:list/capabilities", h.getCodeCapabilities)
+	r.Get(uws.ServicePrefix+"/:list/availability", h.getCodeAvailability)
 
 	r.Get("/descriptor/:list", h.getDescriptor)
 	r.Get("/sync/:list", h.getSync)
@@ -130,13 +138,29 @@ func (h *Handlers) readListRef(c *fiber.Ctx) (string, error) {
 	return h.Dialect.Definition(ref)
 }
 
-// readListName returns the reference to a definition in the path, and the name of the definition. A definition that the
-// caller may not use does not exist for the caller.
-func (h *Handlers) readListName(c *fiber.Ctx) (ref, name string, err error) {
-	if ref, err = h.readListRef(c); err != nil {
-		return "", "", err
+// FindCode returns a definition. One that the caller may not use does not exist for the caller, and none exists for a
+// guest who may not list them.
+func (h *Handlers) FindCode(p auth.Principal, ref string) (*definitions.Published, error) {
+	if p.Anonymous {
+		if err := h.Guard.Allow(p, auth.ListDefinitions, auth.Cluster); err != nil {
+			return nil, err
+		}
 	}
-	entry, err := h.Definitions.Find(request.Principal(c), ref)
+	return h.Definitions.Find(p, ref)
+}
+
+// readCode returns the reference to a definition in the path, and that definition.
+func (h *Handlers) readCode(c *fiber.Ctx) (ref string, published *definitions.Published, err error) {
+	if ref, err = h.readListRef(c); err != nil {
+		return "", nil, err
+	}
+	published, err = h.FindCode(request.Principal(c), ref)
+	return ref, published, err
+}
+
+// readListName returns the reference to a definition in the path, and the name of the definition.
+func (h *Handlers) readListName(c *fiber.Ctx) (ref, name string, err error) {
+	ref, entry, err := h.readCode(c)
 	if err != nil {
 		return "", "", err
 	}
@@ -160,28 +184,35 @@ func (h *Handlers) readTarget(c *fiber.Ctx) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	name, err := request.Param(c, "id")
-	if err != nil {
-		return target{}, err
-	}
-	id, err := h.Dialect.JobID(request.Context(c), name)
-	if err != nil {
-		return target{}, err
-	}
+	name, id, idErr := h.readJobID(c)
 	t := target{request.Principal(c), entry.Definition.Name, id, h.jobURL(c, entry.Definition.Name, name)}
-	if err := h.checkHidden(c, t, ref); err != nil {
+	if err := h.checkHidden(c, t, ref); err != nil { // first, because any other error shows that the definition exists
 		return target{}, err
 	}
-	if !ids.ValidJob(id) {
-		return target{}, httperror.NoSuchJob()
+	if idErr != nil {
+		return target{}, idErr
 	}
 	return t, nil
+}
+
+// readJobID returns the name that the path has for a job, and the job's id.
+func (h *Handlers) readJobID(c *fiber.Ctx) (name, id string, err error) {
+	if name, err = request.Param(c, "id"); err != nil {
+		return "", "", err
+	}
+	if id, err = h.Dialect.JobID(request.Context(c), name); err != nil {
+		return "", "", err
+	}
+	if !ids.ValidJob(id) {
+		return "", "", httperror.NoSuchJob()
+	}
+	return name, id, nil
 }
 
 // checkHidden returns the error for an unknown definition if the caller may neither use the definition of a job nor
 // read the job. Otherwise, the answer would show that there is such a definition.
 func (h *Handlers) checkHidden(c *fiber.Ctx, t target, ref string) error {
-	_, hidden := h.Definitions.Find(t.Principal, ref)
+	_, hidden := h.FindCode(t.Principal, ref)
 	if hidden == nil {
 		return nil
 	}

@@ -103,7 +103,7 @@ class Client:
 
     def job(self, job: str) -> Job:
         """Return a job by its id, or by the address of its page."""
-        address = re.search(r"/(?:jobs|rest/[^/]+)/(j[0-9a-z]+)(?:[/?#]|$)", job.strip())
+        address = re.search(r"/(?:jobs|rest/[^/]+|vo/[^/]+/async)/(j[0-9a-z]+)(?:[/?#]|$)", job.strip())
         return self._watched(Job(self, self._connection.get(path("jobs", address[1] if address else job.strip()))))
 
     def sweep(self, name: str) -> Sweep:
