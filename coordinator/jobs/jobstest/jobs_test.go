@@ -257,7 +257,7 @@ func TestInputsFromJobs(t *testing.T) {
 		words         []string
 	}{
 		{coordtest.Bob, "answer", 400, []string{"that you may read"}},
-		{"", "answer", 400, []string{"that you may read"}},
+		{"", "answer", 401, []string{"that you may read"}},
 		{coordtest.Alice, "nothing", 400, []string{"no result", "nothing"}},
 		{coordtest.Alice, "side", 303, nil}, // both are optional
 		{coordtest.Alice, "files", 413, []string{"more than 100", "/<path>"}},
