@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
+	"consort/coordinator/provenance"
 	"consort/shared/definition"
 	"consort/shared/uws"
 )
@@ -57,7 +58,8 @@ func (s *Server) challengeGuests(c *fiber.Ctx) error {
 	}
 
 	switch {
-	case errors.Is(err, definitions.ErrNotFound), errors.Is(err, auth.ErrUnauthenticated):
+	case errors.Is(err, definitions.ErrNotFound), errors.Is(err, auth.ErrUnauthenticated),
+		errors.Is(err, provenance.ErrNeedsLogin):
 		return errGuest
 	case hasProblem(err, func(p definition.Problem) bool { return p.Hidden }):
 		return fmt.Errorf("%w. Without a login: %w", auth.ErrUnauthenticated, err)

@@ -1,6 +1,7 @@
 package provenance
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -9,6 +10,14 @@ import (
 
 // ErrNotFound is returned for things that do not exist, and for those that the caller may not read.
 var ErrNotFound = command.ErrNotFound
+
+// ErrNeedsLogin marks an ErrNotFound for a guest who has named the job of a user, or a result of it. The text of the
+// error does not show that.
+var ErrNeedsLogin = errors.New("a login might reveal it")
+
+type needsLogin struct{ error }
+
+func (e needsLogin) Unwrap() []error { return []error{e.error, ErrNeedsLogin} }
 
 // ErrNotRetracted is returned when a retraction should be withdrawn that does not exist. It is an ErrNotFound.
 var ErrNotRetracted = fmt.Errorf("%w: not retracted", ErrNotFound)

@@ -32,6 +32,9 @@ func (s *Service) findFormer(v *state.View, p auth.Principal, id string, notFoun
 		if t, err := s.checkTarget(v, p, target{name, n}); !errors.Is(err, ErrNotFound) {
 			return t, err
 		}
+		if s.isBehindLogin(v, p, n) {
+			notFound = needsLogin{notFound}
+		}
 	}
 	return target{}, notFound
 }

@@ -9,6 +9,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/prov"
 )
 
@@ -82,7 +83,24 @@ func (s *Service) findTarget(v *state.View, p auth.Principal, id string) (target
 	if err != nil {
 		return s.findFormer(v, p, id, err)
 	}
-	return s.checkTarget(v, p, t)
+	found, err := s.checkTarget(v, p, t)
+	if errors.Is(err, ErrNotFound) && s.isBehindLogin(v, p, t.node) {
+		err = needsLogin{err}
+	}
+	return found, err
+}
+
+// isBehindLogin reports whether p is a guest, and a node is a job that only users may read, or a result of it.
+func (s *Service) isBehindLogin(v *state.View, p auth.Principal, n node) bool {
+	id := n.name
+	if n.kind == fileNode {
+		id, _, _ = makerOf(n.name)
+	}
+	if !p.Anonymous || !ids.ValidJob(id) {
+		return false
+	}
+	j, err := v.Job(id)
+	return err == nil && !j.Deleted && !s.mayRead(p, j)
 }
 
 // checkTarget is findTarget for an id that is parsed.

@@ -84,6 +84,9 @@ func TestGuestNamesAJobInAnInput(t *testing.T) {
 		}
 	}
 	wantChallenge(t, "/opus", w.Post("/opus/rest/trial", "data", "consort:"+id+"/answer"))
+	for _, node := range []string{id, "ent:" + id + ".r.answer"} {
+		wantChallenge(t, "/opus/provsap for "+node, w.Get("/opus/provsap?ID="+node))
+	}
 }
 
 // TestDeletedJobOfAGuest: no login would bring it back, so a client must not ask its user for one.
@@ -103,5 +106,6 @@ func TestDeletedJobOfAGuest(t *testing.T) {
 		w.PostAs("", list+id+"/phase", http.StatusNotFound, "PHASE", "RUN")
 	}
 	w.Want(http.StatusNotFound, w.Get("/sync/trial/"+id))
+	w.Want(http.StatusNotFound, w.Get("/opus/provsap?ID="+id))
 	w.PostAs("", "/rest/trial", http.StatusBadRequest, "data", "consort:"+id+"/answer")
 }
