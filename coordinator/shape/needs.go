@@ -174,7 +174,7 @@ func Inputs(all []*command.Input) (sent []siteapi.Input) {
 	for _, in := range all {
 		sent = append(sent, siteapi.Input{
 			Name: in.Name, FileName: in.FileName, URL: in.Url, SHA256: in.Sha256, Size: in.Size, ContentType: in.ContentType,
-			ListSize: in.GetFolder().GetListSize(),
+			ListSize: in.GetFolder().GetListSize(), FormerID: in.FormerId, IsResult: in.FromJob != "",
 		})
 	}
 	return sent

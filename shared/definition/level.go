@@ -19,5 +19,8 @@ func (d *Definition) Level() int {
 	if d.HasTypeAsString || d.Standard != "" {
 		return LevelNextRelease
 	}
+	if d.Opus != nil && (d.Opus.InputPrefix != "" || len(d.Opus.Defaults) > 0) {
+		return LevelNextRelease
+	}
 	return LevelFloor
 }

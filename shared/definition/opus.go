@@ -3,6 +3,7 @@ package definition
 import (
 	"os"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -13,8 +14,26 @@ type Opus struct {
 	Fields map[string]string `toml:"fields" json:"fields,omitempty"`
 	// Results is the same for outputs.
 	Results map[string]string `toml:"results" json:"results,omitempty"`
+	// InputPrefix says what OPUS 0.6 and later put in front of the name of an input file: PrefixInput or PrefixID.
+	InputPrefix string `toml:"input_prefix" json:"input_prefix,omitempty"`
+	// Defaults has the defaults of inputs that only clients of OPUS get, because they are ids of files, or lists.
+	Defaults map[string]string `toml:"defaults" json:"defaults,omitempty"`
 	// Checksum is that of the files as they were imported. It shows whether they were edited.
 	Checksum string `toml:"checksum" json:"-"`
+}
+
+// The values of Opus.InputPrefix.
+const (
+	PrefixInput = "input" // input_a.txt, in OPUS 0.6 and 1.0.0
+	PrefixID    = "id"    // 2e24df_a.txt, in OPUS 1.0.1
+)
+
+// InputPrefix returns Opus.InputPrefix, or "" for a code that was not imported.
+func (d *Definition) InputPrefix() string {
+	if d.Opus == nil {
+		return ""
+	}
+	return d.Opus.InputPrefix
 }
 
 // LateArgument begins an argument of an imported code. The name of an output follows, "=", and the names of its files,
@@ -61,6 +80,14 @@ func (l *lint) checkOpus(d *Definition) {
 		l.add("opus.name", "must be set: the name of the code in OPUS")
 	}
 	l.checkLine("opus.name", d.Opus.Name)
+	if !slices.Contains([]string{"", PrefixInput, PrefixID}, d.Opus.InputPrefix) {
+		l.add("opus.input_prefix", "must be %q or %q, or be left out", PrefixInput, PrefixID)
+	}
+	for _, name := range sortedKeys(d.Opus.Defaults) {
+		if !slices.Contains(inputNames(d), name) {
+			l.add("opus.defaults."+name, "is not an input of this definition; available: %s", joinNames(inputNames(d)))
+		}
+	}
 
 	var outputs []string
 	for _, o := range d.Outputs {

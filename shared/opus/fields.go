@@ -97,7 +97,7 @@ func (m *importer) addInput(g group, p param) {
 	if n := strings.TrimSpace(g.param("multiplicity").Value); !slices.Contains([]string{"", "1", "0..1"}, n) {
 		t.setText("multiplicity", "*")
 	}
-	if list := strings.Fields(strings.ReplaceAll(g.param("content_type").Value, ",", " ")); len(list) > 0 {
+	if list := SplitList(g.param("content_type").Value); len(list) > 0 {
 		t.set("content_type", "["+quoteAll(list)+"]")
 	}
 
@@ -105,6 +105,16 @@ func (m *importer) addInput(g group, p param) {
 	m.checkDefault(t, usual)
 	isURL := func(text string) bool { return definition.ParseReference(text).Kind == definition.FromURL }
 	t.args = []string{t.old + "=", "{input." + t.name + "}"}
+	isList := m.InputPrefix == definition.PrefixID && t.values["multiplicity"] != "" && url != "" && len(SplitList(usual)) > 1
+	if isList || m.InputPrefix != "" && url == uploadURL && !isURL(usual) {
+		t.opusDefault = usual
+	}
+	if isList {
+		usual = ""
+	}
+	if m.InputPrefix == definition.PrefixID && url == uploadURL && !isURL(usual) { // OPUS 1.0.1 runs no job without it
+		t.set("required", "true")
+	}
 	switch {
 	case url == uploadURL && !isURL(usual):
 		if usual != "" { // only a name, which the variable has if no file is sent
@@ -129,6 +139,9 @@ func (m *importer) addInput(g group, p param) {
 		t.set("default", quote(usual))
 	}
 }
+
+// SplitList returns the ids or URLs in the text for an input with several files, as OPUS 1.0.1 reads it.
+func SplitList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
 const allSources = `["upload", "url", "job", "id"]`
 

@@ -8,11 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"consort/shared/definition"
 )
 
 // ConvertFile is Convert for a file. If that is in the folders of OPUS, the code gets the name and the script that it
-// has there.
-func ConvertFile(file string) (*Code, error) {
+// has there. inputPrefix is for ParseInputPrefix, or empty if the place of the file decides.
+func ConvertFile(file, inputPrefix string) (*Code, error) {
 	description, err := readStart(file, MaxDescription+1)
 	if err != nil {
 		return nil, err
@@ -21,9 +23,18 @@ func ConvertFile(file string) (*Code, error) {
 	if err != nil {
 		return nil, err
 	}
+	if inputPrefix != "" {
+		if o.InputPrefix, err = ParseInputPrefix(inputPrefix); err != nil {
+			return nil, err
+		}
+	}
 	code, err := Convert(description, o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if inputPrefix == "" && code.Bundle != nil && code.Bundle.Definition.InputPrefix() != "" {
+		code.Report.add("%s, because jdl/history shows that this is OPUS 1.0; --input-prefix chooses other names",
+			DescribeInputPrefix(o.InputPrefix))
 	}
 	return code, nil
 }
@@ -44,6 +55,9 @@ func optionsAt(file string) (o Options, err error) {
 	}
 	if below == "" {
 		o.OldName = name
+	}
+	if _, err := os.Stat(filepath.Join(filepath.Dir(folder), "history")); err == nil {
+		o.InputPrefix = definition.PrefixID
 	}
 	script := filepath.Join(filepath.Dir(folder), "scripts", below, name+".sh")
 	switch o.Script, err = readStart(script, maxImported+1); {

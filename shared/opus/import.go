@@ -27,6 +27,7 @@ type Options struct {
 
 	Name, Version string // of the definition; empty: DefinitionName, and the version in the description
 	NoAlias       bool   // the old name does not become an alias
+	InputPrefix   string // see definition.Opus
 
 	DefaultDuration, MaxDuration time.Duration // EXECUTION_DURATION_DEF and EXECUTION_DURATION_MAX
 	Memory                       config.Size
@@ -199,7 +200,26 @@ func (m *importer) source() []byte {
 	fmt.Fprintf(&out, "\n[opus]\nname = %s\n", quote(m.OldName))
 	writeOldNames(&out, "fields", append(m.ofKind("parameter"), m.ofKind("input")...))
 	writeOldNames(&out, "results", m.ofKind("output"))
+	m.writeInputRules(&out)
 	return []byte(out.String())
+}
+
+// writeInputRules writes the keys of [opus] for the inputs of a code from OPUS 0.6 or later.
+func (m *importer) writeInputRules(out *strings.Builder) {
+	inputs := m.ofKind("input")
+	if m.InputPrefix == "" || len(inputs) == 0 {
+		return
+	}
+	fmt.Fprintf(out, "input_prefix = %s\n", quote(m.InputPrefix))
+	var defaults []string
+	for _, t := range inputs {
+		if t.opusDefault != "" {
+			defaults = append(defaults, t.name+" = "+quote(t.opusDefault))
+		}
+	}
+	if defaults != nil {
+		fmt.Fprintf(out, "defaults = { %s }\n", strings.Join(defaults, ", "))
+	}
 }
 
 // literalText returns a text of a command in which nothing is a placeholder.

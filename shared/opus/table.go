@@ -17,7 +17,8 @@ type table struct {
 	args   []string          // of the runner, which set its variable
 	// lateFiles are the names of a result that are known only when the script has ended, such as "${prefix}.log". The
 	// runner then moves its files into the folder NAME.result.
-	lateFiles string
+	lateFiles   string
+	opusDefault string // see definition.Opus.Defaults
 }
 
 func newTable(kind, name string) *table {

@@ -119,6 +119,10 @@ type Input struct {
 	ListSize int64 `json:"listSize,omitempty"`
 	// Credential is the name of the owner's Credential for the URL.
 	Credential string `json:"credential,omitempty"`
+	// FormerID is the id that an imported file had in OPUS, and IsResult says that a job has made the file. Both decide
+	// its name for a code with definition.Opus.InputPrefix.
+	FormerID string `json:"formerId,omitempty"`
+	IsResult bool   `json:"isResult,omitempty"`
 }
 
 // Resources are what the batch system reserves for the attempt.

@@ -112,9 +112,11 @@ func PathsByName(j *job.Job, d *definition.Definition) map[string][]string {
 
 // chooseNames returns the files and folders of all inputs with their paths, in the order of the lease.
 func chooseNames(bundle *definition.Bundle, all []*input, values definition.Values) (named []*namedInput) {
+	asInOpus := opusNames{prefix: bundle.Definition.InputPrefix(), stored: map[string]bool{}, given: map[string]bool{}}
 	for number, in := range all {
 		inText := bundle.PutsIntoText(in.def)
 		add := func(from, name string) {
+			name = asInOpus.of(in, name)
 			n := &namedInput{Name: name, def: in.def, from: from, wanted: in.def.File}
 			if in.def.InWorkFolder() {
 				n.wanted = plainPath(name)

@@ -147,14 +147,15 @@ func (a *App) printRaw(text string) error {
 }
 
 func (a *App) importCommand() *cobra.Command {
-	return command("import FILE FOLDER", "Create a job definition from an OPUS job description",
+	var inputPrefix string
+	cmd := command("import FILE FOLDER", "Create a job definition from an OPUS job description",
 		`Convert an OPUS job description (a VOTable) into a job definition in a directory. Anything that could not be converted is
 reported on standard error. Nothing is published. If errors remain in the files, the exit status is 1.
 
 For jdl/votable/NAME_vot.xml, the script is jdl/scripts/NAME.sh if there is one, because OPUS runs that file.`,
 		"  consort definition import ctbin_vot.xml ctbin",
 		argumentCount(2, 2), func(_ *cobra.Command, args []string) error {
-			code, err := opus.ConvertFile(args[0])
+			code, err := opus.ConvertFile(args[0], inputPrefix)
 			if err != nil {
 				return err
 			}
@@ -167,6 +168,8 @@ For jdl/votable/NAME_vot.xml, the script is jdl/scripts/NAME.sh if there is one,
 			}
 			return nil
 		})
+	cmd.Flags().StringVar(&inputPrefix, "input-prefix", "", opus.InputPrefixUsage)
+	return cmd
 }
 
 func (a *App) exportCommand() *cobra.Command {
