@@ -531,7 +531,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -3538,19 +3538,21 @@ type Input struct {
 	Sha256        string                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`                     // empty for a URL that has not been fetched
 	Size          int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
 	ContentType   string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
-	FromJob       string                 `protobuf:"bytes,7,opt,name=from_job,json=fromJob,proto3" json:"from_job,omitempty"`            // source JOB
-	FromResult    string                 `protobuf:"bytes,8,opt,name=from_result,json=fromResult,proto3" json:"from_result,omitempty"`   // source JOB
-	Url           string                 `protobuf:"bytes,9,opt,name=url,proto3" json:"url,omitempty"`                                   // source URL
-	Upload        string                 `protobuf:"bytes,10,opt,name=upload,proto3" json:"upload,omitempty"`                            // source UPLOAD: id of the upload's provenance entity
-	InputOf       string                 `protobuf:"bytes,40,opt,name=input_of,json=inputOf,proto3" json:"input_of,omitempty"`           // an earlier job that had the same file as input, if the user named that
-	Folder        *Folder                `protobuf:"bytes,41,opt,name=folder,proto3" json:"folder,omitempty"`                            // sha256 is that of a list of files, and size their sum
-	Named         bool                   `protobuf:"varint,42,opt,name=named,proto3" json:"named,omitempty"`                             // the code sees file_name, so another name is another request
-	Gathering     *Gathering             `protobuf:"bytes,150,opt,name=gathering,proto3" json:"gathering,omitempty"`                     // the sweep from whose rows the files come
-	Stayed        bool                   `protobuf:"varint,360,opt,name=stayed,proto3" json:"stayed,omitempty"`                          // some of its files were only at a site when it was given
-	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`       // of an imported file, in the system that it comes from
-	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"` // that this system has recorded
-	FormerUrl     string                 `protobuf:"bytes,212,opt,name=former_url,json=formerUrl,proto3" json:"former_url,omitempty"`    // from which it has fetched the file
-	KeyPortal     string                 `protobuf:"bytes,720,opt,name=key_portal,json=keyPortal,proto3" json:"key_portal,omitempty"`    // origin of the portal that gave the key in url
+	FromJob       string                 `protobuf:"bytes,7,opt,name=from_job,json=fromJob,proto3" json:"from_job,omitempty"`                // source JOB
+	FromResult    string                 `protobuf:"bytes,8,opt,name=from_result,json=fromResult,proto3" json:"from_result,omitempty"`       // source JOB
+	Url           string                 `protobuf:"bytes,9,opt,name=url,proto3" json:"url,omitempty"`                                       // source URL
+	Upload        string                 `protobuf:"bytes,10,opt,name=upload,proto3" json:"upload,omitempty"`                                // source UPLOAD: id of the upload's provenance entity
+	InputOf       string                 `protobuf:"bytes,40,opt,name=input_of,json=inputOf,proto3" json:"input_of,omitempty"`               // an earlier job that had the same file as input, if the user named that
+	Folder        *Folder                `protobuf:"bytes,41,opt,name=folder,proto3" json:"folder,omitempty"`                                // sha256 is that of a list of files, and size their sum
+	Named         bool                   `protobuf:"varint,42,opt,name=named,proto3" json:"named,omitempty"`                                 // the code sees file_name, so another name is another request
+	Gathering     *Gathering             `protobuf:"bytes,150,opt,name=gathering,proto3" json:"gathering,omitempty"`                         // the sweep from whose rows the files come
+	Stayed        bool                   `protobuf:"varint,360,opt,name=stayed,proto3" json:"stayed,omitempty"`                              // some of its files were only at a site when it was given
+	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`           // of an imported file, in the system that it comes from
+	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`     // that this system has recorded
+	FormerUrl     string                 `protobuf:"bytes,212,opt,name=former_url,json=formerUrl,proto3" json:"former_url,omitempty"`        // from which it has fetched the file
+	KeyPortal     string                 `protobuf:"bytes,720,opt,name=key_portal,json=keyPortal,proto3" json:"key_portal,omitempty"`        // origin of the portal that gave the key in url
+	Gone          bool                   `protobuf:"varint,1160,opt,name=gone,proto3" json:"gone,omitempty"`                                 // that system had deleted the file, so there is no sha256, only its provenance
+	FormerMaker   string                 `protobuf:"bytes,1161,opt,name=former_maker,json=formerMaker,proto3" json:"former_maker,omitempty"` // the former id of the job that made the file; not stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3714,6 +3716,20 @@ func (x *Input) GetFormerUrl() string {
 func (x *Input) GetKeyPortal() string {
 	if x != nil {
 		return x.KeyPortal
+	}
+	return ""
+}
+
+func (x *Input) GetGone() bool {
+	if x != nil {
+		return x.Gone
+	}
+	return false
+}
+
+func (x *Input) GetFormerMaker() string {
+	if x != nil {
+		return x.FormerMaker
 	}
 	return ""
 }
@@ -7229,6 +7245,7 @@ type Output struct {
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
 	Stay          *Stay                  `protobuf:"bytes,360,opt,name=stay,proto3" json:"stay,omitempty"`                                // if its site has kept it instead of sending it
 	ModifiedNs    int64                  `protobuf:"varint,800,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"` // as in File, if the result is one file
+	GoneFiles     int64                  `protobuf:"varint,1160,opt,name=gone_files,json=goneFiles,proto3" json:"gone_files,omitempty"`   // see ImportedPart.gone; files, size and sha256 do not cover them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7343,6 +7360,13 @@ func (x *Output) GetStay() *Stay {
 func (x *Output) GetModifiedNs() int64 {
 	if x != nil {
 		return x.ModifiedNs
+	}
+	return 0
+}
+
+func (x *Output) GetGoneFiles() int64 {
+	if x != nil {
+		return x.GoneFiles
 	}
 	return 0
 }
@@ -11642,21 +11666,26 @@ type ImportedJob struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id, owner, definition, label, parameters, inputs, run limits, resources and retry. An input with the former id of a
 	// known file becomes that file, and then needs no SHA-256.
-	Request       *CreateJob    `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
-	FormerId      string        `protobuf:"bytes,2,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`
-	Phase         string        `protobuf:"bytes,3,opt,name=phase,proto3" json:"phase,omitempty"`      // PENDING, COMPLETED, ERROR, ABORTED or ARCHIVED
-	Unended       bool          `protobuf:"varint,4,opt,name=unended,proto3" json:"unended,omitempty"` // it had not ended there
-	Public        bool          `protobuf:"varint,5,opt,name=public,proto3" json:"public,omitempty"`   // everybody may read it at its former addresses
-	CreatedUs     int64         `protobuf:"varint,6,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
-	StartedUs     int64         `protobuf:"varint,7,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"`
-	EndedUs       int64         `protobuf:"varint,8,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
-	Message       string        `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
-	BatchId       string        `protobuf:"bytes,10,opt,name=batch_id,json=batchId,proto3" json:"batch_id,omitempty"`
-	Logs          []*LogFile    `protobuf:"bytes,11,rep,name=logs,proto3" json:"logs,omitempty"` // stdout, stderr, and the provenance that the other system wrote
-	Outputs       []*Output     `protobuf:"bytes,12,rep,name=outputs,proto3" json:"outputs,omitempty"`
-	StagedParts   int32         `protobuf:"varint,13,opt,name=staged_parts,json=stagedParts,proto3" json:"staged_parts,omitempty"` // of the manifest, sent by StageImport
-	StagedHash    []byte        `protobuf:"bytes,14,opt,name=staged_hash,json=stagedHash,proto3" json:"staged_hash,omitempty"`     // as Manifest.hash
-	LastPart      *ImportedPart `protobuf:"bytes,15,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`           // follows them; absent if the job has no results
+	Request     *CreateJob    `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	FormerId    string        `protobuf:"bytes,2,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`
+	Phase       string        `protobuf:"bytes,3,opt,name=phase,proto3" json:"phase,omitempty"`      // PENDING, COMPLETED, ERROR, ABORTED or ARCHIVED
+	Unended     bool          `protobuf:"varint,4,opt,name=unended,proto3" json:"unended,omitempty"` // it had not ended there
+	Public      bool          `protobuf:"varint,5,opt,name=public,proto3" json:"public,omitempty"`   // everybody may read it at its former addresses
+	CreatedUs   int64         `protobuf:"varint,6,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
+	StartedUs   int64         `protobuf:"varint,7,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"`
+	EndedUs     int64         `protobuf:"varint,8,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
+	Message     string        `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
+	BatchId     string        `protobuf:"bytes,10,opt,name=batch_id,json=batchId,proto3" json:"batch_id,omitempty"`
+	Logs        []*LogFile    `protobuf:"bytes,11,rep,name=logs,proto3" json:"logs,omitempty"` // stdout, stderr, and the provenance that the other system wrote
+	Outputs     []*Output     `protobuf:"bytes,12,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	StagedParts int32         `protobuf:"varint,13,opt,name=staged_parts,json=stagedParts,proto3" json:"staged_parts,omitempty"` // of the manifest, sent by StageImport
+	StagedHash  []byte        `protobuf:"bytes,14,opt,name=staged_hash,json=stagedHash,proto3" json:"staged_hash,omitempty"`     // as Manifest.hash
+	LastPart    *ImportedPart `protobuf:"bytes,15,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`           // follows them; absent if the job has no results
+	KeepsLogs   bool          `protobuf:"varint,1160,opt,name=keeps_logs,json=keepsLogs,proto3" json:"keeps_logs,omitempty"`     // although it is ARCHIVED
+	// The version of the job that this one completes. Its parts of the manifest stay, and count as staged. So there is no
+	// last_part if it gets no further results.
+	Repairs       uint64         `protobuf:"varint,1161,opt,name=repairs,proto3" json:"repairs,omitempty"`
+	Aliases       []*FormerAlias `protobuf:"bytes,1162,rep,name=aliases,proto3" json:"aliases,omitempty"` // at most MaxFormerAliases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11796,18 +11825,93 @@ func (x *ImportedJob) GetLastPart() *ImportedPart {
 	return nil
 }
 
+func (x *ImportedJob) GetKeepsLogs() bool {
+	if x != nil {
+		return x.KeepsLogs
+	}
+	return false
+}
+
+func (x *ImportedJob) GetRepairs() uint64 {
+	if x != nil {
+		return x.Repairs
+	}
+	return 0
+}
+
+func (x *ImportedJob) GetAliases() []*FormerAlias {
+	if x != nil {
+		return x.Aliases
+	}
+	return nil
+}
+
+// FormerAlias is a further id that another system had for a file of a job.
+type FormerAlias struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	SameAs        string                 `protobuf:"bytes,2,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"` // the former id of the input or result
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerAlias) Reset() {
+	*x = FormerAlias{}
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerAlias) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerAlias) ProtoMessage() {}
+
+func (x *FormerAlias) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerAlias.ProtoReflect.Descriptor instead.
+func (*FormerAlias) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+}
+
+func (x *FormerAlias) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *FormerAlias) GetSameAs() string {
+	if x != nil {
+		return x.SameAs
+	}
+	return ""
+}
+
 // ImportedPart is a part of the manifest of an imported job.
 type ImportedPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Files         []*File                `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`             // at most MaxImportedPart
+	Files         []*File                `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`             // at most MaxImportedPart, with those in gone
 	Collections   []string               `protobuf:"bytes,2,rep,name=collections,proto3" json:"collections,omitempty"` // those of their outputs that are collections
+	Gone          []*File                `protobuf:"bytes,1160,rep,name=gone,proto3" json:"gone,omitempty"`            // files that the other system had deleted; they have no sha256
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11819,7 +11923,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11832,7 +11936,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -11849,19 +11953,27 @@ func (x *ImportedPart) GetCollections() []string {
 	return nil
 }
 
+func (x *ImportedPart) GetGone() []*File {
+	if x != nil {
+		return x.Gone
+	}
+	return nil
+}
+
 // StageImport stores a part of the manifest of a job that ImportJobs will add.
 type StageImport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Number        int32                  `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"` // from 0
 	Part          *ImportedPart          `protobuf:"bytes,3,opt,name=part,proto3" json:"part,omitempty"`
+	Repairs       bool                   `protobuf:"varint,1160,opt,name=repairs,proto3" json:"repairs,omitempty"` // the job exists, and the part follows those that it has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11873,7 +11985,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11886,7 +11998,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *StageImport) GetJob() string {
@@ -11910,6 +12022,13 @@ func (x *StageImport) GetPart() *ImportedPart {
 	return nil
 }
 
+func (x *StageImport) GetRepairs() bool {
+	if x != nil {
+		return x.Repairs
+	}
+	return false
+}
+
 // ImportOutcome says what has happened to an ImportedJob.
 type ImportOutcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11922,7 +12041,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11934,7 +12053,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11947,7 +12066,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -11985,7 +12104,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11997,7 +12116,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12010,7 +12129,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ImportUser) GetName() string {
@@ -12054,7 +12173,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12066,7 +12185,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12079,7 +12198,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *FormerUser) GetName() string {
@@ -12122,7 +12241,7 @@ type HoldPackages struct {
 
 func (x *HoldPackages) Reset() {
 	*x = HoldPackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12134,7 +12253,7 @@ func (x *HoldPackages) String() string {
 func (*HoldPackages) ProtoMessage() {}
 
 func (x *HoldPackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12147,7 +12266,7 @@ func (x *HoldPackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
 func (*HoldPackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *HoldPackages) GetLock() string {
@@ -12183,7 +12302,7 @@ type ReleasePackages struct {
 
 func (x *ReleasePackages) Reset() {
 	*x = ReleasePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12195,7 +12314,7 @@ func (x *ReleasePackages) String() string {
 func (*ReleasePackages) ProtoMessage() {}
 
 func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12208,7 +12327,7 @@ func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
 func (*ReleasePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ReleasePackages) GetOwner() string {
@@ -12243,7 +12362,7 @@ type DeletePackages struct {
 
 func (x *DeletePackages) Reset() {
 	*x = DeletePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12255,7 +12374,7 @@ func (x *DeletePackages) String() string {
 func (*DeletePackages) ProtoMessage() {}
 
 func (x *DeletePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12268,7 +12387,7 @@ func (x *DeletePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
 func (*DeletePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DeletePackages) GetName() string {
@@ -12297,7 +12416,7 @@ type FolderPart struct {
 
 func (x *FolderPart) Reset() {
 	*x = FolderPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12309,7 +12428,7 @@ func (x *FolderPart) String() string {
 func (*FolderPart) ProtoMessage() {}
 
 func (x *FolderPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12322,7 +12441,7 @@ func (x *FolderPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
 func (*FolderPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *FolderPart) GetSet() string {
@@ -12359,7 +12478,7 @@ type StoreSources struct {
 
 func (x *StoreSources) Reset() {
 	*x = StoreSources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12371,7 +12490,7 @@ func (x *StoreSources) String() string {
 func (*StoreSources) ProtoMessage() {}
 
 func (x *StoreSources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12384,7 +12503,7 @@ func (x *StoreSources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreSources.ProtoReflect.Descriptor instead.
 func (*StoreSources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *StoreSources) GetName() string {
@@ -12469,7 +12588,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12481,7 +12600,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12494,7 +12613,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SignScript) GetName() string {
@@ -12530,7 +12649,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12542,7 +12661,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12555,7 +12674,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -12588,7 +12707,7 @@ type After_Condition struct {
 
 func (x *After_Condition) Reset() {
 	*x = After_Condition{}
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12600,7 +12719,7 @@ func (x *After_Condition) String() string {
 func (*After_Condition) ProtoMessage() {}
 
 func (x *After_Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12634,7 +12753,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12646,7 +12765,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12694,7 +12813,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12706,7 +12825,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12753,7 +12872,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[140]
+	mi := &file_coordinator_command_command_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12765,7 +12884,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[140]
+	mi := &file_coordinator_command_command_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12778,7 +12897,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -13119,7 +13238,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\xf2\x05\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\xb7\x06\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -13144,7 +13263,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"former_url\x18\xd4\x01 \x01(\tB\x04\x80\xb5\x18\vR\tformerUrl\x12$\n" +
 	"\n" +
-	"key_portal\x18\xd0\x05 \x01(\tB\x04\x80\xb5\x18\rR\tkeyPortal\"]\n" +
+	"key_portal\x18\xd0\x05 \x01(\tB\x04\x80\xb5\x18\rR\tkeyPortal\x12\x19\n" +
+	"\x04gone\x18\x88\t \x01(\bB\x04\x80\xb5\x18\x0fR\x04gone\x12(\n" +
+	"\fformer_maker\x18\x89\t \x01(\tB\x04\x80\xb5\x18\x0fR\vformerMaker\"]\n" +
 	"\x06Source\x12\n" +
 	"\n" +
 	"\x06UPLOAD\x10\x00\x12\a\n" +
@@ -13494,7 +13615,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\x05R\x04part\x12.\n" +
-	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x81\x03\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xa7\x03\n" +
 	"\x06Output\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -13511,7 +13632,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"formerHash\x123\n" +
 	"\x04stay\x18\xe8\x02 \x01(\v2\x18.consort.command.v1.StayB\x04\x80\xb5\x18\vR\x04stay\x12&\n" +
 	"\vmodified_ns\x18\xa0\x06 \x01(\x03B\x04\x80\xb5\x18\rR\n" +
-	"modifiedNs\"\xe2\x01\n" +
+	"modifiedNs\x12$\n" +
+	"\n" +
+	"gone_files\x18\x88\t \x01(\x03B\x04\x80\xb5\x18\x0fR\tgoneFiles\"\xe2\x01\n" +
 	"\x04Stay\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12!\n" +
 	"\fkeep_seconds\x18\x02 \x01(\x03R\vkeepSeconds\x12\x12\n" +
@@ -13916,7 +14039,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"ImportJobs\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x123\n" +
-	"\x04jobs\x18\x02 \x03(\v2\x1f.consort.command.v1.ImportedJobR\x04jobs\"\xa3\x04\n" +
+	"\x04jobs\x18\x02 \x03(\v2\x1f.consort.command.v1.ImportedJobR\x04jobs\"\xac\x05\n" +
 	"\vImportedJob\x127\n" +
 	"\arequest\x18\x01 \x01(\v2\x1d.consort.command.v1.CreateJobR\arequest\x12\x1b\n" +
 	"\tformer_id\x18\x02 \x01(\tR\bformerId\x12\x14\n" +
@@ -13936,14 +14059,23 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\fstaged_parts\x18\r \x01(\x05R\vstagedParts\x12\x1f\n" +
 	"\vstaged_hash\x18\x0e \x01(\fR\n" +
 	"stagedHash\x12=\n" +
-	"\tlast_part\x18\x0f \x01(\v2 .consort.command.v1.ImportedPartR\blastPart\"`\n" +
+	"\tlast_part\x18\x0f \x01(\v2 .consort.command.v1.ImportedPartR\blastPart\x12$\n" +
+	"\n" +
+	"keeps_logs\x18\x88\t \x01(\bB\x04\x80\xb5\x18\x0fR\tkeepsLogs\x12\x1f\n" +
+	"\arepairs\x18\x89\t \x01(\x04B\x04\x80\xb5\x18\x0fR\arepairs\x12@\n" +
+	"\aaliases\x18\x8a\t \x03(\v2\x1f.consort.command.v1.FormerAliasB\x04\x80\xb5\x18\x0fR\aaliases\"6\n" +
+	"\vFormerAlias\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
+	"\asame_as\x18\x02 \x01(\tR\x06sameAs\"\x95\x01\n" +
 	"\fImportedPart\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\x12 \n" +
-	"\vcollections\x18\x02 \x03(\tR\vcollections\"m\n" +
+	"\vcollections\x18\x02 \x03(\tR\vcollections\x123\n" +
+	"\x04gone\x18\x88\t \x03(\v2\x18.consort.command.v1.FileB\x04\x80\xb5\x18\x0fR\x04gone\"\x8e\x01\n" +
 	"\vStageImport\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x05R\x06number\x124\n" +
-	"\x04part\x18\x03 \x01(\v2 .consort.command.v1.ImportedPartR\x04part\"\xb8\x01\n" +
+	"\x04part\x18\x03 \x01(\v2 .consort.command.v1.ImportedPartR\x04part\x12\x1f\n" +
+	"\arepairs\x18\x88\t \x01(\bB\x04\x80\xb5\x18\x0fR\arepairs\"\xb8\x01\n" +
 	"\rImportOutcome\x12:\n" +
 	"\x04kind\x18\x01 \x01(\x0e2&.consort.command.v1.ImportOutcome.KindR\x04kind\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x14\n" +
@@ -14021,7 +14153,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 141)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 142)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -14157,24 +14289,25 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*RowOfSweep)(nil),                    // 131: consort.command.v1.RowOfSweep
 	(*ImportJobs)(nil),                    // 132: consort.command.v1.ImportJobs
 	(*ImportedJob)(nil),                   // 133: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),                  // 134: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 135: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 136: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 137: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 138: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 139: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 140: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 141: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 142: consort.command.v1.FolderPart
-	(*StoreSources)(nil),                  // 143: consort.command.v1.StoreSources
-	(*SignScript)(nil),                    // 144: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 145: consort.command.v1.ExpireScript
-	(*After_Condition)(nil),               // 146: consort.command.v1.After.Condition
-	(*ResetRows_Row)(nil),                 // 147: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 148: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 149: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 150: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 151: google.protobuf.EnumValueOptions
+	(*FormerAlias)(nil),                   // 134: consort.command.v1.FormerAlias
+	(*ImportedPart)(nil),                  // 135: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 136: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 137: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 138: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 139: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 140: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 141: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 142: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 143: consort.command.v1.FolderPart
+	(*StoreSources)(nil),                  // 144: consort.command.v1.StoreSources
+	(*SignScript)(nil),                    // 145: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 146: consort.command.v1.ExpireScript
+	(*After_Condition)(nil),               // 147: consort.command.v1.After.Condition
+	(*ResetRows_Row)(nil),                 // 148: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 149: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 150: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 151: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 152: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	11,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -14246,12 +14379,12 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	25,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	26,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	27,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	139, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	140, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	141, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	144, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	145, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	143, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
+	140, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	141, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	142, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	145, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	146, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	144, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
 	82,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
 	32,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	33,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
@@ -14265,18 +14398,18 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	55,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
 	101, // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
 	132, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	135, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	137, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	136, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	138, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	20,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
 	40,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
 	41,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 93: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	136, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	137, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
 	13,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 96: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	22,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
 	29,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	142, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	143, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
 	2,   // 100: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	3,   // 101: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
 	34,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
@@ -14295,7 +14428,7 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	42,  // 115: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
 	131, // 116: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
 	44,  // 117: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
-	146, // 118: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
+	147, // 118: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
 	29,  // 119: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
 	30,  // 120: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
 	36,  // 121: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
@@ -14350,29 +14483,31 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	127, // 170: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
 	115, // 171: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
 	127, // 172: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	147, // 173: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	148, // 173: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
 	43,  // 174: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	148, // 175: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	149, // 175: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
 	133, // 176: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
 	43,  // 177: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
 	59,  // 178: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
 	72,  // 179: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	134, // 180: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	70,  // 181: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	134, // 182: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	8,   // 183: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	138, // 184: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	100, // 185: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	70,  // 186: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	149, // 187: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	45,  // 188: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	150, // 189: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	151, // 190: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	191, // [191:191] is the sub-list for method output_type
-	191, // [191:191] is the sub-list for method input_type
-	191, // [191:191] is the sub-list for extension type_name
-	189, // [189:191] is the sub-list for extension extendee
-	0,   // [0:189] is the sub-list for field type_name
+	135, // 180: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	134, // 181: consort.command.v1.ImportedJob.aliases:type_name -> consort.command.v1.FormerAlias
+	70,  // 182: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	70,  // 183: consort.command.v1.ImportedPart.gone:type_name -> consort.command.v1.File
+	135, // 184: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	8,   // 185: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	139, // 186: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	100, // 187: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	70,  // 188: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	150, // 189: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	45,  // 190: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	151, // 191: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	152, // 192: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	193, // [193:193] is the sub-list for method output_type
+	193, // [193:193] is the sub-list for method input_type
+	193, // [193:193] is the sub-list for extension type_name
+	191, // [191:193] is the sub-list for extension extendee
+	0,   // [0:191] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -14491,7 +14626,7 @@ func file_coordinator_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   141,
+			NumMessages:   142,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -3,6 +3,7 @@ package imports
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -30,15 +31,16 @@ func outcomeView(o *command.ImportOutcome) userapi.ImportOutcome {
 }
 
 // CheckJobs returns what ImportJobs would do with jobs that have some former ids.
-func (s *Service) CheckJobs(
-	ctx context.Context, p auth.Principal, source string, formerIDs []string,
-) ([]userapi.ImportOutcome, error) {
-	if err := s.begin(ctx, p, source, len(formerIDs)); err != nil {
+func (s *Service) CheckJobs(ctx context.Context, p auth.Principal, r userapi.ImportCheck) ([]userapi.ImportOutcome, error) {
+	if err := s.begin(ctx, p, r.Source, len(r.FormerIDs)); err != nil {
 		return nil, err
 	}
-	outcomes := make([]userapi.ImportOutcome, len(formerIDs))
+	if len(r.Outlines) > 0 && len(r.Outlines) != len(r.FormerIDs) {
+		return nil, fmt.Errorf("%w: give one outline for each former id, or none", command.ErrInvalid)
+	}
+	outcomes := make([]userapi.ImportOutcome, len(r.FormerIDs))
 	return outcomes, s.cfg.State.View(func(v *state.View) error {
-		for i, id := range formerIDs {
+		for i, id := range r.FormerIDs {
 			former, err := v.FormerJob(id)
 			if errors.Is(err, state.ErrNotFound) {
 				outcomes[i].Outcome = userapi.ImportAdded
@@ -51,7 +53,13 @@ func (s *Service) CheckJobs(
 			if err != nil {
 				return err
 			}
-			outcomes[i] = outcomeView(former.Outcome(source, j))
+			outcomes[i] = outcomeView(former.Outcome(r.Source, j))
+			if outcomes[i].Outcome != userapi.ImportKept || len(r.Outlines) == 0 || j.WasArchivedHere() {
+				continue
+			}
+			if err := compare(v, j, r.Outlines[i], &outcomes[i]); err != nil {
+				return err
+			}
 		}
 		return nil
 	})
@@ -62,11 +70,12 @@ func (s *Service) CheckJobs(
 func (s *Service) ImportJobs(
 	ctx context.Context, p auth.Principal, source string, given []userapi.ImportedJob,
 ) ([]userapi.ImportOutcome, error) {
-	formerIDs := make([]string, len(given))
-	for i := range given {
-		formerIDs[i] = given[i].FormerID
+	check := userapi.ImportCheck{Source: source}
+	for _, j := range given {
+		check.FormerIDs = append(check.FormerIDs, j.FormerID)
+		check.Outlines = append(check.Outlines, userapi.ImportOutline{Inputs: j.Inputs, Results: j.Results, Logs: j.Logs})
 	}
-	outcomes, err := s.CheckJobs(ctx, p, source, formerIDs)
+	outcomes, err := s.CheckJobs(ctx, p, check)
 	if err != nil {
 		return nil, err
 	}
@@ -103,20 +112,21 @@ func (s *Service) ImportJobs(
 
 // stage stores the parts of a manifest that do not fit into the command of their job.
 func (s *Service) stage(ctx context.Context, p auth.Principal, j *preparedJob) error {
-	if len(j.parts) == 0 {
-		return nil
+	hashes, parts := j.held.partHashes, j.parts
+	if len(parts) > 0 {
+		j.body.LastPart, parts = parts[len(parts)-1], parts[:len(parts)-1]
 	}
-	last := len(j.parts) - 1
-	var hashes [][]byte
-	for n, part := range j.parts[:last] {
-		body := &command.StageImport{Job: j.body.Request.Id, Number: int32(n), Part: part}
+	for _, part := range parts {
+		body := &command.StageImport{
+			Job: j.body.Request.Id, Number: int32(len(hashes)), Part: part, Repairs: j.body.Repairs > 0,
+		}
 		if _, err := command.Do(ctx, s.cfg.Log, p.Command(body)); err != nil {
 			return err
 		}
 		hashes = append(hashes, command.PartHash(part.Files))
 	}
-	if j.body.LastPart = j.parts[last]; last > 0 {
-		j.body.StagedParts, j.body.StagedHash = int32(last), command.ManifestHash(hashes)
+	if len(hashes) > 0 {
+		j.body.StagedParts, j.body.StagedHash = int32(len(hashes)), command.ManifestHash(hashes)
 	}
 	return nil
 }

@@ -35,11 +35,14 @@ type preparedJob struct {
 	given      *userapi.ImportedJob
 	definition *definition.Definition
 	files      Files
+	held       *heldJob // that it repairs; otherwise empty
 
 	body    *command.ImportedJob
-	parts   []*command.ImportedPart // of its manifest
 	notes   []string
 	outcome *userapi.ImportOutcome
+
+	parts               []*command.ImportedPart // of its manifest
+	partSize, partFiles int                     // of the last part
 }
 
 func (j *preparedJob) notef(format string, args ...any) {
@@ -55,6 +58,11 @@ func (s *Service) prepare(
 	if given.Created.Unix() <= 0 {
 		return nil, problem("the job's creation time is missing, or is before 1970")
 	}
+	held, err := s.readRepaired(outcome.ID)
+	if err != nil {
+		return nil, err
+	}
+	given = held.keepIn(given)
 	published, err := s.cfg.Definitions.Get(given.Definition)
 	if errors.Is(err, definitions.ErrNotFound) {
 		return nil, problemf("there is no definition %.100q", given.Definition)
@@ -63,7 +71,7 @@ func (s *Service) prepare(
 		return nil, err
 	}
 
-	j := &preparedJob{given: given, definition: published.Definition, files: s.cfg.Files, outcome: outcome}
+	j := &preparedJob{given: given, definition: published.Definition, files: s.cfg.Files, held: held, outcome: outcome}
 	parameters, err := j.parameters()
 	if err != nil {
 		return nil, err
@@ -81,7 +89,8 @@ func (s *Service) prepare(
 	j.body = &command.ImportedJob{
 		Request: r, FormerId: given.FormerID, Phase: given.Phase, Unended: given.Unended, Public: given.Public,
 		CreatedUs: given.Created.UnixMicro(), StartedUs: micros(given.Started), EndedUs: micros(given.Ended),
-		Message: j.message(), BatchId: given.BatchID,
+		Message: j.message(), BatchId: given.BatchID, Repairs: held.job.GetVersion(),
+		KeepsLogs: uws.Phase(given.Phase) == uws.Archived,
 	}
 	if err := j.addInputs(); err != nil {
 		return j, err
@@ -89,6 +98,7 @@ func (s *Service) prepare(
 	if err := j.addLogs(); err != nil {
 		return j, err
 	}
+	j.addAliases()
 	return j, j.addResults()
 }
 
@@ -144,9 +154,15 @@ func (j *preparedJob) parameters() (parameters []*command.Parameter, err error) 
 
 // stored checks a file, and returns its size.
 func (j *preparedJob) stored(what string, f *userapi.ImportedFile) (int64, error) {
-	if max(len(f.FormerID), len(f.FormerHash)) > state.MaxFormerID || len(f.ContentType) > maxName ||
+	if max(len(f.FormerID), len(f.FormerHash), len(f.FormerMaker)) > state.MaxFormerID || len(f.ContentType) > maxName ||
 		strings.ContainsFunc(f.ContentType, unicode.IsControl) {
 		return 0, problemf("%s %.64q: its former id, former hash or media type is malformed or too long", what, f.Name)
+	}
+	if f.Gone && f.SHA256 != "" {
+		return 0, problemf("%s %.64q: a file that is gone has no SHA-256", what, f.Name)
+	}
+	if f.Gone {
+		return 0, nil
 	}
 	file, err := j.files.Stat(f.SHA256)
 	if content.IsUnreadable(err) {
@@ -157,41 +173,61 @@ func (j *preparedJob) stored(what string, f *userapi.ImportedFile) (int64, error
 }
 
 func (j *preparedJob) addInputs() error {
-	r := j.body.Request
+	var inputs []*command.Input
 	for n, f := range j.given.Inputs {
-		if !ids.ValidField(f.Name) {
-			return problemf("%.80q cannot be the name of an input", f.Name)
+		in, err := j.input(n, f)
+		if err != nil {
+			return err
 		}
-		if j.isDraft() && j.definition.Input(f.Name) == nil {
-			j.notef("input %s is left out, because the code has no such input", f.Name)
-			continue
+		if in != nil {
+			inputs = append(inputs, in)
 		}
-		in := &command.Input{Name: f.Name, FormerId: f.FormerID, Named: j.definition.Format >= 2}
-		in.Upload = ids.ImportedUpload(j.given.Created, r.Id, fmt.Sprint(n, " ", f.SHA256))
-		if f.FileName != "" {
-			in.FileName = storedName(f.FileName)
-		}
-
-		switch {
-		case f.SHA256 != "":
-			size, err := j.stored("input", &f)
-			if err != nil {
-				return err
-			}
-			in.Sha256, in.Size, in.ContentType, in.FormerHash, in.FormerUrl = f.SHA256, size, f.ContentType, f.FormerHash, f.URL
-		case f.URL != "":
-			u, err := siteapi.ParseURL(f.URL)
-			if err != nil {
-				j.notef("input %s is left out: %v", f.Name, err)
-				continue
-			}
-			in.Source, in.Url = command.Input_URL, u.String()
-		case f.FormerID == "" || len(f.FormerID) > state.MaxFormerID:
-			return problemf("input %s needs a SHA-256, a URL or a former id (its id in the other system)", f.Name)
-		}
-		r.Inputs = append(r.Inputs, in)
 	}
+	r := j.body.Request
+	r.Inputs = append(r.Inputs, j.held.mergeInputs(inputs)...)
 	return nil
+}
+
+// input returns the n-th input, or nil if that is left out.
+func (j *preparedJob) input(n int, f userapi.ImportedFile) (*command.Input, error) {
+	if !ids.ValidField(f.Name) {
+		return nil, problemf("%.80q cannot be the name of an input", f.Name)
+	}
+	if j.isDraft() && j.definition.Input(f.Name) == nil {
+		j.notef("input %s is left out, because the code has no such input", f.Name)
+		return nil, nil
+	}
+	in := outlinedInput(f)
+	in.Named = j.definition.Format >= 2
+	in.Upload = ids.ImportedUpload(j.given.Created, j.body.Request.Id, fmt.Sprint(n, " ", f.SHA256))
+
+	switch {
+	case f.SHA256 != "", f.Gone:
+		size, err := j.stored("input", &f)
+		if err != nil {
+			return nil, err
+		}
+		in.Sha256, in.Size, in.ContentType, in.FormerHash, in.FormerUrl = f.SHA256, size, f.ContentType, f.FormerHash, f.URL
+	case f.URL != "":
+		u, err := siteapi.ParseURL(f.URL)
+		if err != nil {
+			j.notef("input %s is left out: %v", f.Name, err)
+			return nil, nil
+		}
+		in.Source, in.Url = command.Input_URL, u.String()
+	case f.FormerID == "" || len(f.FormerID) > state.MaxFormerID:
+		return nil, problemf("input %s needs a SHA-256, a URL or a former id (its id in the other system)", f.Name)
+	}
+	return in, nil
+}
+
+// outlinedInput returns what is known of an input without its content.
+func outlinedInput(f userapi.ImportedFile) *command.Input {
+	in := &command.Input{Name: f.Name, FormerId: f.FormerID, FormerMaker: f.FormerMaker, Gone: f.Gone}
+	if f.FileName != "" {
+		in.FileName = storedName(f.FileName)
+	}
+	return in
 }
 
 // storedName returns the name of a file without folders, as a site can write it.
@@ -200,9 +236,13 @@ func storedName(name string) string {
 }
 
 func (j *preparedJob) addLogs() error {
+	j.body.Logs = j.held.logs()
 	for _, f := range j.given.Logs {
+		if j.held.hasLog(f.Name) {
+			continue
+		}
 		isSame := func(l *command.LogFile) bool { return l.Name == f.Name }
-		if userapi.ImportedLogs[f.Name] == "" || slices.ContainsFunc(j.body.Logs, isSame) {
+		if userapi.ImportedLogs[f.Name] == "" || f.Gone || slices.ContainsFunc(j.body.Logs, isSame) {
 			return problemf("log %.64q is unknown, or is given twice", f.Name)
 		}
 		size, err := j.stored("log", &f)
@@ -212,4 +252,16 @@ func (j *preparedJob) addLogs() error {
 		j.body.Logs = append(j.body.Logs, &command.LogFile{Name: f.Name, Sha256: f.SHA256, Size: size, FullSize: size})
 	}
 	return nil
+}
+
+func (j *preparedJob) addAliases() {
+	if j.isDraft() { // its inputs can change
+		return
+	}
+	all := append(j.held.aliases, j.held.newAliases(slices.Concat(j.given.Inputs, j.given.Results))...)
+	if len(all) > command.MaxFormerAliases {
+		j.notef("its files have %d further ids, of which only the first %d are kept", len(all), command.MaxFormerAliases)
+		all = all[:command.MaxFormerAliases]
+	}
+	j.body.Aliases = all
 }

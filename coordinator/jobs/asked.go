@@ -25,6 +25,7 @@ func (j *Job) Asked() userapi.Job {
 	if !j.hidesSources {
 		view.Sources = j.Spec.Sources
 	}
+	view.IncompleteInputs = j.IncompleteInputs()
 	view.LeftToSlurm = j.Definition.IsLeftToSlurm()
 	view.SlurmKeepsQueue = j.ForSlurm && !j.Waiting
 	j.showSettings(&view)

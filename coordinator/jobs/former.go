@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -9,10 +10,68 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
 // This file finds imported jobs and their files by the ids that they had in another system.
+
+var errGone = errors.New("the file was deleted before its job was imported")
+
+// takeGoneInputs fills GoneInputs, so that Spec.Inputs has only files.
+func (j *Job) takeGoneInputs() {
+	for _, in := range j.Spec.GetInputs() {
+		if in.Gone {
+			j.GoneInputs = append(j.GoneInputs, in)
+		}
+	}
+	if j.GoneInputs != nil {
+		j.Spec.Inputs = slices.DeleteFunc(j.Spec.Inputs, (*command.Input).GetGone)
+	}
+}
+
+// goneFrom returns how many files of an input were deleted before the job was imported.
+func (j *Job) goneFrom(input string) (files int) {
+	for _, in := range j.GoneInputs {
+		if in.Name == input {
+			files++
+		}
+	}
+	return files
+}
+
+// IncompleteInputs returns the names of the inputs that have GoneInputs.
+func (j *Job) IncompleteInputs() (names []string) {
+	for _, in := range j.GoneInputs {
+		if !slices.Contains(names, in.Name) {
+			names = append(names, in.Name)
+		}
+	}
+	return names
+}
+
+// goneNotes names the inputs and results of which files were deleted before the job was imported.
+func (j *Job) goneNotes() (notes siteapi.Notes) {
+	add := func(what string, gone, left int64) {
+		text := fmt.Sprintf("%s lacks files that were deleted before the job was imported: %d of %d", what, gone, gone+left)
+		notes = append(notes, siteapi.Note{Text: text})
+	}
+	for _, name := range j.IncompleteInputs() {
+		var left int64
+		for _, in := range j.Spec.Inputs {
+			if in.Name == name {
+				left++
+			}
+		}
+		add("input "+name, int64(j.goneFrom(name)), left)
+	}
+	for _, o := range j.Results.Recorded() {
+		if o.GoneFiles > 0 {
+			add("result "+o.Id, o.GoneFiles, o.Files)
+		}
+	}
+	return notes
+}
 
 // IDOf returns the id of the job that has a former id. Any other text is returned as it is. It checks no right: the
 // function that gets the id does.
@@ -38,6 +97,9 @@ func (s *Service) OpenFormerFile(ctx context.Context, p auth.Principal, formerID
 	}
 	if err := s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)); err != nil {
 		return nil, err
+	}
+	if f.Gone {
+		return nil, fmt.Errorf("%w: %w", command.ErrNotFound, errGone)
 	}
 	return s.openFile(&Job{Job: j}, f.FileName, f.Sha256, f.Size, f.ContentType)
 }
@@ -73,13 +135,14 @@ func (j *Job) FormerLog(name string) *command.LogFile {
 	return nil
 }
 
-// OpenFormerLog opens a FormerLog. An archived job keeps only those with provenance. The caller closes it.
+// OpenFormerLog opens a FormerLog. A job that was archived here keeps only those with provenance. The caller
+// closes it.
 func (s *Service) OpenFormerLog(j *Job, name string) (*File, error) {
 	l := j.FormerLog(name)
 	switch {
 	case l == nil:
 		return nil, fmt.Errorf("%w: the job was imported without the file %.40q", command.ErrNotFound, name)
-	case !state.IsFormerProvenance(l):
+	case !state.IsFormerProvenance(l) && !j.HasLogs():
 		return s.openFile(j, name, l.Sha256, l.Size, userapi.ImportedLogs[name])
 	}
 	f, err := s.cfg.Files.Open(l.Sha256)

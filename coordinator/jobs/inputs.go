@@ -191,6 +191,10 @@ func (s *Service) reuseInput(
 		}
 	}
 	chosen := all
+	if file == "" && j.goneFrom(name) > 0 {
+		return nil, invalidInput(declared.Name, "a file of input %s was deleted before job %s was imported; give this "+
+			"input again", name, j.Id)
+	}
 	if file != "" {
 		chosen = named
 		if n, err := strconv.Atoi(file); err == nil && len(named) == 0 && n >= 1 && n <= len(all) {
@@ -300,6 +304,7 @@ func (s *Service) filesOfResult(
 		return nil, invalidInput(name, "the files of job %s were deleted", job)
 	case !out.Collection:
 		file := resultFile(name, job, out.Id, out.FileName, out.Sha256, out.Size, out.ContentType)
+		file.FormerId = out.FormerId
 		return []*command.Input{file}, s.checkPathOfFile(ctx, j, declared, out, member)
 	}
 	if member != "" { // each row of a sweep can name another file, so the manifest must not be read for each
@@ -362,7 +367,9 @@ func isOnly(file, member string) string {
 }
 
 func memberFile(name, job string, f *command.File) *command.Input {
-	return resultFile(name, job, f.Output+"/"+f.Path, path.Base(f.Path), f.Sha256, f.Size, f.ContentType)
+	in := resultFile(name, job, f.Output+"/"+f.Path, path.Base(f.Path), f.Sha256, f.Size, f.ContentType)
+	in.FormerId = f.FormerId
+	return in
 }
 
 func resultFile(name, job, result, file, sha256 string, size int64, contentType string) *command.Input {

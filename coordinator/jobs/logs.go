@@ -131,7 +131,7 @@ func (s *Service) findAttempt(
 		if err = s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)); err != nil {
 			return err
 		}
-		if uws.Phase(j.Phase) == uws.Archived {
+		if !j.HasLogs() {
 			return fmt.Errorf("%w: %w", command.ErrNotFound, errDestroyed)
 		}
 		if epoch != NewestAttempt {

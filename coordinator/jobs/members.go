@@ -96,9 +96,9 @@ func (l *Listing) add(o *command.Output, f *command.File) {
 }
 
 // Listing returns the members of a collection. Clients fetch them in many requests, so the manifest is read once and
-// kept: it never changes after the commit.
+// kept: it does not change after the commit.
 func (s *Service) Listing(ctx context.Context, j *Job, o *command.Output) (*Listing, error) {
-	key := collection{j.Id, o.Id, j.ResultsEpoch, uws.Phase(j.Phase) == uws.Archived}
+	key := collection{j.Id, o.Id, o.Sha256, j.ResultsEpoch, uws.Phase(j.Phase) == uws.Archived}
 	if l := s.members.get(key); l != nil {
 		return l, nil
 	}
@@ -143,6 +143,7 @@ func (s *Service) OpenListed(j *Job, f *command.File) (*File, error) {
 
 type collection struct {
 	job, result string
+	sha256      string // changes when an import repairs the job
 	epoch       uint64
 	archived    bool
 }

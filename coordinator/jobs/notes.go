@@ -24,7 +24,7 @@ func (j *Job) Notes() []string { return j.CodedNotes().Texts() }
 
 // CodedNotes returns Notes with their codes.
 func (j *Job) CodedNotes() siteapi.Notes {
-	notes := j.absentNotes()
+	notes := append(j.absentNotes(), j.goneNotes()...)
 	for _, in := range j.Spec.GetInputs() {
 		if missing := in.Gathering.GetMissing(); missing != "" {
 			notes = append(notes, siteapi.Note{Code: siteapi.NoteInput, Text: "input " + in.Name + ": " + missing})

@@ -30,6 +30,9 @@ type Job struct {
 	Attempt    *state.Attempt    // the newest one; nil before the first lease
 	Hidden     Sources           // what the caller may not know
 
+	// GoneInputs are the inputs of an imported job whose files the other system had deleted. They are not in Spec.Inputs.
+	GoneInputs []*command.Input
+
 	// ResultsPart is the earlier part of a script whose files are the results, because Attempt has brought none; or nil.
 	ResultsPart *state.Attempt
 
@@ -140,6 +143,7 @@ func (s *Service) load(counted *meter.Meter, v *state.View, h *state.Job) (*Job,
 	if err != nil {
 		return nil, err
 	}
+	j.takeGoneInputs()
 	j.takeKeys()
 	j.wholeSpec = j.Spec
 	if j.Epoch > 0 {

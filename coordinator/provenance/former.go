@@ -5,8 +5,11 @@ import (
 	"strings"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/prov"
+	"consort/shared/siteapi"
 )
 
 // findFormer is findTarget for the id that an imported job or file had in another system. A job comes before a file with
@@ -37,4 +40,54 @@ func (s *Service) findFormer(v *state.View, p auth.Principal, id string, notFoun
 		}
 	}
 	return target{}, notFound
+}
+
+// hideGoneInputs is hideSources for the inputs whose files were deleted before the job was imported. They come last.
+func (s *Service) hideGoneInputs(facts *prov.Job, v *state.View, stored *storedJob) error {
+	j := stored.job
+	for i, in := range j.GoneInputs {
+		readable, err := s.cfg.Jobs.MayReadInput(v, stored.caller, j.Job, in)
+		if err != nil {
+			return err
+		}
+		if !readable {
+			id := s.redactedID(stored.caller, node{fileNode, inputEntity(in, "")})
+			facts.Inputs[len(j.Spec.Inputs)+i] = prov.Input{Role: in.Name, Redacted: id.Local}
+		}
+	}
+	return nil
+}
+
+// addGoneMembers adds the files of a collection that were deleted before its job was imported.
+func (s *Service) addGoneMembers(result *prov.Result, j *jobs.Job, o *command.Output) error {
+	if o.GoneFiles == 0 {
+		return nil
+	}
+	exists := map[string]bool{}
+	for _, m := range result.Members {
+		exists[m.Path] = true
+	}
+
+	return s.cfg.State.View(func(v *state.View) error {
+		for part, err := range v.ManifestParts(j.Id, j.ResultsEpoch, 0) {
+			if err != nil {
+				return err
+			}
+			for _, f := range part.Gone {
+				if f.Output == o.Id && !exists[f.Path] {
+					member := prov.Member{Path: f.Path, MediaType: f.ContentType, FormerID: f.FormerId}
+					result.Members = append(result.Members, member)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// addFormerInternalLog adds the log in which the code of an imported job has described its own steps.
+func addFormerInternalLog(facts *prov.Job, j *jobs.Job) {
+	if l := j.FormerLog(siteapi.LogProvenance); l != nil {
+		kept := min(l.Size, siteapi.MaxProvenance)
+		facts.Logs = append(facts.Logs, prov.Log{ID: l.Name, SHA256: l.Sha256, Size: &kept, FullSize: l.Size})
+	}
 }

@@ -133,8 +133,9 @@ func resultIDs(v *state.View, job string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := make([]string, len(results.Outputs))
-	for i, o := range results.Outputs {
+	outputs := results.Recorded()
+	names := make([]string, len(outputs))
+	for i, o := range outputs {
 		names[i] = prov.ResultID(job, o.Id).String()
 	}
 	return names, nil

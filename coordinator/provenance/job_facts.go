@@ -130,7 +130,7 @@ func addParameters(facts *prov.Job, j *jobs.Job) {
 }
 
 func addInputs(facts *prov.Job, j *jobs.Job) {
-	for _, in := range j.Spec.Inputs {
+	for _, in := range slices.Concat(j.Spec.Inputs, j.GoneInputs) {
 		input := prov.Input{
 			Role: in.Name, SHA256: in.Sha256, MediaType: in.ContentType, Name: in.FileName,
 			Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult, Collection: in.Folder != nil,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -73,15 +74,18 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 		return nil
 	}
 	paths := longPaths{hold: meter.NewHold(ctx)}
-	for _, o := range j.Results.Outputs {
+	for _, o := range j.Results.Recorded() {
 		result := prov.Result{
 			ID: o.Id, Name: o.FileName, MediaType: o.ContentType, SHA256: o.Sha256, Size: &o.Size,
 			Collection: o.Collection, FormerID: o.FormerId,
 		}
+		if o.Files == 0 && o.GoneFiles > 0 {
+			result.Size = nil
+		}
 		if declared := j.Definition.Output(o.Id); declared != nil {
 			result.DerivedFrom = rolesWithFiles(j, j.Definition.DerivedFrom(declared))
 		}
-		result.Unlisted = o.Collection && o.Files > maxMembers
+		result.Unlisted = o.Collection && o.Files+o.GoneFiles > maxMembers
 		if o.Collection && !result.Unlisted {
 			err := s.cfg.Jobs.Members(ctx, j, o, func(f *command.File) error {
 				if !f.IsFolder() {
@@ -94,6 +98,9 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 			if err != nil && !errors.Is(err, command.ErrNotFound) {
 				return err
 			}
+			if err := s.addGoneMembers(&result, j, o); err != nil {
+				return err
+			}
 		}
 		facts.Results = append(facts.Results, result)
 	}
@@ -104,7 +111,7 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 func rolesWithFiles(j *jobs.Job, roles []string) []string {
 	var withFiles []string
 	for _, role := range roles {
-		for _, in := range j.Spec.Inputs {
+		for _, in := range slices.Concat(j.Spec.Inputs, j.GoneInputs) {
 			if in.Name == role {
 				withFiles = append(withFiles, role)
 				break

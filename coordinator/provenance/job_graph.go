@@ -111,6 +111,7 @@ func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits fa
 	addInputs(facts, job)
 	addProject(facts, stored.project)
 	addAttempts(facts, job, stored.attempts)
+	addFormerInternalLog(facts, job)
 	addFetchedContent(facts)
 	s.hideSources(facts, stored)
 	if err := s.addResults(ctx, facts, job, limits.maxMembers); err != nil {
@@ -124,6 +125,9 @@ func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits fa
 		}
 		addConfigFiles(facts, d)
 		if err := s.addGathered(facts, v, stored); err != nil {
+			return err
+		}
+		if err := s.hideGoneInputs(facts, v, stored); err != nil {
 			return err
 		}
 		if err := markDeletedInputs(facts, v); err != nil {

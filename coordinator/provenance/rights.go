@@ -357,7 +357,7 @@ func resultInfo(v *state.View, job *state.Job, result string) (FileInfo, error) 
 		return FileInfo{}, err
 	}
 	if err == nil {
-		for _, o := range results.Outputs {
+		for _, o := range results.Recorded() {
 			if o.Id != id {
 				continue
 			}
@@ -385,19 +385,24 @@ func resultInfo(v *state.View, job *state.Job, result string) (FileInfo, error) 
 }
 
 func memberInfo(v *state.View, job *state.Job, id, path string, notFound error) (FileInfo, error) {
-	for part, err := range v.ManifestParts(job.Id, job.ResultsEpoch, 0) {
-		if err != nil {
-			return FileInfo{}, err
+	info, err := FileInfo{}, notFound
+	for part, readErr := range v.ManifestParts(job.Id, job.ResultsEpoch, 0) {
+		if readErr != nil {
+			return FileInfo{}, readErr
 		}
-		for _, f := range part.Files {
-			if f.Output == id && f.Path == path {
-				return FileInfo{
-					SHA256: f.Sha256, Size: f.Size, MediaType: f.ContentType, Name: path, Job: job.Id, Result: id + "/" + path,
-				}, nil
+		for _, f := range slices.Concat(part.Files, part.Gone) {
+			if f.Output != id || f.Path != path {
+				continue
+			}
+			info, err = FileInfo{
+				SHA256: f.Sha256, Size: f.Size, MediaType: f.ContentType, Name: path, Job: job.Id, Result: id + "/" + path,
+			}, nil
+			if f.Sha256 != "" { // a later part can have a file that was gone
+				return info, nil
 			}
 		}
 	}
-	return FileInfo{}, notFound
+	return info, err
 }
 
 // filesWithContent returns up to limit files with a SHA-256 that p may read, except for one. more means that there

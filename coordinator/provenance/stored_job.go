@@ -58,9 +58,9 @@ func (j *storedJob) estimateMemory(maxMembers int64) int64 {
 	if j.job.Results == nil {
 		return size
 	}
-	for _, o := range j.job.Results.Outputs {
-		if o.Collection && o.Files <= maxMembers {
-			size += fileMemory * o.Files
+	for _, o := range j.job.Results.Recorded() {
+		if files := o.Files + o.GoneFiles; o.Collection && files <= maxMembers {
+			size += fileMemory * files
 		}
 	}
 	return size
@@ -68,6 +68,9 @@ func (j *storedJob) estimateMemory(maxMembers int64) int64 {
 
 // internalSize returns the size of the provenance that the code of the job wrote, and false if it wrote none.
 func (j *storedJob) internalSize() (size int64, exists bool) {
+	if l := j.job.FormerLog(siteapi.LogProvenance); l != nil {
+		return l.Size, true
+	}
 	for _, a := range j.attempts {
 		for _, l := range a.GetFacts().GetLogs() {
 			if a.Epoch == j.job.Epoch && l.Name == siteapi.LogProvenance {

@@ -91,7 +91,8 @@ func (t *traversal) followResults(s step, j *seenJob) error {
 	if err != nil {
 		return err
 	}
-	used, err := t.view.UsedResults(s.name, len(results.Outputs))
+	outputs := results.Recorded()
+	used, err := t.view.UsedResults(s.name, len(outputs))
 	if err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func (t *traversal) followResults(s step, j *seenJob) error {
 	} else if err != nil {
 		return err
 	}
-	for _, o := range results.Outputs {
+	for _, o := range outputs {
 		n := node{fileNode, prov.ResultID(s.name, o.Id).Local}
 		info := outputInfo(s.name, o)
 		t.addFile(n.name, info)

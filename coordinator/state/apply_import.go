@@ -53,6 +53,10 @@ func (t *tx) importJob(source string, c *command.ImportedJob) *command.ImportOut
 	switch outcome := former.Outcome(source, before); {
 	case !known && before != nil:
 		return refusedImport(refuse(command.Result_EXISTS, "job id %s is already used", id))
+	case c.Repairs > 0:
+		if former.Source != source || !before.IsRepairable() || before.Version != c.Repairs {
+			return refusedImport(refuse(command.Result_CHANGED, "the job has changed during its repair; import it again"))
+		}
 	case known && outcome.Kind != command.ImportOutcome_REPLACED:
 		return outcome
 	}
@@ -60,7 +64,7 @@ func (t *tx) importJob(source string, c *command.ImportedJob) *command.ImportOut
 	inputs, notes := t.findFormerInputs(id, c.Request.Inputs)
 	spec := &Spec{
 		Parameters: c.Request.Parameters, Inputs: inputs, Resources: c.Request.Resources, Retry: c.Request.Retry,
-		FormerLogs: c.Logs,
+		FormerLogs: c.Logs, FormerAliases: c.Aliases,
 	}
 	j := importedRecord(id, c, spec)
 	if refusal := t.checkImportedAgainstState(j, spec, c); refusal != nil {
@@ -77,12 +81,35 @@ func (t *tx) importJob(source string, c *command.ImportedJob) *command.ImportOut
 		j.Sharing, j.DestructionUs = before.Sharing, before.DestructionUs
 	}
 	t.setImportedTimes(j, c)
+	if c.Repairs > 0 {
+		j = repairedRecord(before, j)
+	}
 	if before != nil && t.isSameImport(before, j, spec, c) {
 		outcome.Kind = command.ImportOutcome_KEPT
 		return outcome
 	}
 	t.storeImported(before, j, spec, c)
 	return outcome
+}
+
+// repairedRecord returns the record of a job that has got the files of another import. All else stays as it is, unless
+// the job was ARCHIVED for lack of these files.
+func repairedRecord(before, imported *Job) *Job {
+	if isArchived(before) && !isArchived(imported) {
+		imported.Label, imported.LabelWords, imported.DestructionUs = before.Label, before.LabelWords, 0
+		imported.Former.Public = before.Former.Public
+		return imported
+	}
+
+	j := proto.CloneOf(before)
+	j.InputWords, j.InputBytes = imported.InputWords, imported.InputBytes
+	j.ResultWords, j.ResultBytes = imported.ResultWords, imported.ResultBytes
+	j.ResultsEpoch, j.Incomplete = imported.ResultsEpoch, imported.Incomplete
+	j.Former.KeepsLogs = imported.Former.KeepsLogs
+	if j.QueuedUs == 0 {
+		j.QueuedUs = imported.QueuedUs
+	}
+	return j
 }
 
 func refusedImport(refusal *command.Result) *command.ImportOutcome {
@@ -94,6 +121,7 @@ func checkImported(c *command.ImportedJob) *command.Result {
 	isWrongTime := func(us int64) bool { return us < 0 || us > maxTimeUs }
 	isWrongLog := func(l *command.LogFile) bool { return !ids.ValidSHA256(l.Sha256) || l.Size < 0 }
 	p := uws.Phase(c.Phase)
+	hasManifest := c.LastPart != nil || c.Repairs > 0 && c.StagedParts > 0
 	switch {
 	case c.Request == nil || c.FormerId == "" || len(c.FormerId) > MaxFormerID || len(c.BatchId) > MaxFormerID:
 		return refuse(command.Result_INVALID, "the former id is missing, or it or the batch id has more than %d bytes",
@@ -107,8 +135,12 @@ func checkImported(c *command.ImportedJob) *command.Result {
 		return refuse(command.Result_INVALID, "a job that is PENDING has no results or logs")
 	case c.Unended && p != uws.Pending && p != uws.Error:
 		return refuse(command.Result_INVALID, "a job that has not ended must be imported as PENDING or ERROR")
+	case len(c.Aliases) > command.MaxFormerAliases:
+		return refuse(command.Result_TOO_LARGE, "the files of a job have at most %d further ids", command.MaxFormerAliases)
+	case c.Repairs > 0 && (c.Unended || p == uws.Pending):
+		return refuse(command.Result_INVALID, "a job that has not ended cannot complete one that has")
 	case slices.ContainsFunc(c.Logs, isWrongLog), hasSecrets(&Spec{Parameters: c.Request.Parameters}),
-		c.StagedParts < 0 || c.StagedParts >= maxParts, (len(c.Outputs) == 0) != (c.LastPart == nil):
+		c.StagedParts < 0 || c.StagedParts >= maxParts, (len(c.Outputs) > 0) != hasManifest:
 		return refuse(command.Result_INVALID, "a log, a parameter or the manifest is malformed")
 	case c.LastPart != nil && !validImportedPart(c.LastPart):
 		return refuse(command.Result_INVALID, "a file of the results is malformed")
@@ -117,12 +149,15 @@ func checkImported(c *command.ImportedJob) *command.Result {
 }
 
 func validImportedPart(part *command.ImportedPart) bool {
-	files := part.GetFiles()
-	return len(files) > 0 && len(files) <= command.MaxImportedPart &&
-		!slices.ContainsFunc(files, func(f *command.File) bool {
-			return !ids.ValidSHA256(f.Sha256) || f.Size < 0 || len(f.FormerId) > MaxFormerID ||
-				len(f.Output)+len(f.Path) >= maxText
-		})
+	isTooLong := func(f *command.File) bool {
+		return len(f.FormerId) > MaxFormerID || len(f.Output)+len(f.Path) >= maxText
+	}
+	lacksContent := func(f *command.File) bool { return !ids.ValidSHA256(f.Sha256) || f.Size < 0 }
+	all := slices.Concat(part.GetFiles(), part.GetGone())
+	if len(all) == 0 || len(all) > command.MaxImportedPart {
+		return false
+	}
+	return !slices.ContainsFunc(all, isTooLong) && !slices.ContainsFunc(part.Files, lacksContent)
 }
 
 // checkImportedAgainstState refuses a job whose owner, definition or staged parts are missing.
@@ -169,6 +204,7 @@ func importedRecord(id string, c *command.ImportedJob, spec *Spec) *Job {
 		j.ResultWords, j.ResultBytes = resultWords(c.Outputs), outputBytes(c.Outputs)
 	}
 	j.Former.Words = labelWords(c.FormerId)
+	j.Former.KeepsLogs = c.KeepsLogs && p == uws.Archived
 	return j
 }
 
@@ -199,9 +235,18 @@ func (t *tx) setImportedTimes(j *Job, c *command.ImportedJob) {
 }
 
 func importedResults(c *command.ImportedJob) *Results {
-	results := &Results{Epoch: importedEpoch, Outputs: c.Outputs}
+	results := &Results{Epoch: importedEpoch}
+	for _, o := range c.Outputs {
+		if o.Files == 0 && o.GoneFiles > 0 {
+			results.Gone = append(results.Gone, o)
+		} else {
+			results.Outputs = append(results.Outputs, o)
+		}
+	}
 	if c.LastPart != nil {
 		results.Parts = c.StagedParts + 1
+	} else if c.Repairs > 0 {
+		results.Parts = c.StagedParts
 	}
 	return results
 }
@@ -236,6 +281,7 @@ func (t *tx) storeImported(before, j *Job, spec *Spec, c *command.ImportedJob) {
 			t.addFormerFile(&FormerFile{Job: j.Id, File: in, Part: importedResults(c).Parts - 1})
 		}
 	}
+	t.updateFormerAliases(j.Id, old.FormerAliases, spec.FormerAliases)
 
 	t.useDraft(j)
 	t.saveJob(before, j)
@@ -272,12 +318,15 @@ func (t *tx) unindexImported(j *Job, spec *Spec) {
 	t.delete(keyResults(j.Id))
 }
 
-// stageImport stores a part of the manifest of a job that is not imported yet, or can be replaced.
+// stageImport stores a part of the manifest of a job that is not imported yet, or can be replaced or repaired.
 func (t *tx) stageImport(c *command.StageImport) *command.Result {
 	if !ids.ValidJob(c.Job) || c.Number < 0 || c.Number >= maxParts || !validImportedPart(c.Part) {
 		return refuse(command.Result_INVALID, "a file of the results is malformed")
 	}
-	if j := t.job(c.Job); j == nil || j.IsReplaceable() {
+	j, results := t.job(c.Job), new(Results)
+	t.get(keyResults(c.Job), results)
+	isAddition := c.Repairs && j.IsRepairable() && c.Number >= results.Parts
+	if j == nil || j.IsReplaceable() || isAddition {
 		t.storeImportedPart(c.Job, c.Number, c.Part)
 	}
 	return new(command.Result)
@@ -286,17 +335,28 @@ func (t *tx) stageImport(c *command.StageImport) *command.Result {
 func (t *tx) storeImportedPart(job string, number int32, part *command.ImportedPart) {
 	old := new(ManifestPart)
 	t.get(keyPart(job, importedEpoch, number), old)
-	for _, f := range old.Files {
+	for _, f := range slices.Concat(old.Files, old.Gone) {
 		if indexed := t.formerFile(f.FormerId); indexed.GetFile().GetSha256() == f.Sha256 {
 			t.removeFormerFile(job, f.FormerId)
 		}
 	}
 	t.storePart(job, importedEpoch, number, part.Files)
-	t.put(keyPart(job, importedEpoch, number), &ManifestPart{Files: part.Files}) // its hash does not cover former ids
-	for _, f := range part.Files {
+	stored := &ManifestPart{Files: part.Files, Gone: part.Gone}
+	t.put(keyPart(job, importedEpoch, number), stored) // its hash does not cover former ids
+	for _, f := range slices.Concat(part.Files, part.Gone) {
 		isMember := slices.Contains(part.Collections, f.Output)
 		t.addFormerFile(&FormerFile{Job: job, File: resultAsInput(job, f, isMember), Part: number})
 	}
+}
+
+// checkNothingGone refuses to run an imported draft of which the other system had deleted an input file.
+func checkNothingGone(j *Job, spec *Spec) *command.Result {
+	i := slices.IndexFunc(spec.Inputs, (*command.Input).GetGone)
+	if i < 0 {
+		return nil
+	}
+	return refuseJob(j, command.Result_INVALID, "input %.64q: a file was deleted before the job was imported; give "+
+		"this input again", spec.Inputs[i].Name)
 }
 
 // adopt makes an imported draft a job like others, because a user acts on it. The caller saves the job.

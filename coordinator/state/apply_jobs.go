@@ -199,7 +199,7 @@ func checkSpec(s *Spec) *command.Result {
 		if in.Source == command.Input_URL || in.Awaits() != "" {
 			continue
 		}
-		if in.Sha256 == "" {
+		if in.Sha256 == "" && !in.Gone {
 			return refuse(command.Result_INVALID, "input %.64q has no SHA-256", in.Name)
 		}
 		if in.Source != command.Input_JOB {
@@ -435,7 +435,11 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 		if refusal := t.checkVersion(j.Definition, j.DefinitionVersion, j.Digest); refusal != nil {
 			return refusal
 		}
-		t.indexInputs(j, t.spec(j.Id))
+		spec := t.spec(j.Id)
+		if refusal := checkNothingGone(j, spec); refusal != nil {
+			return refusal
+		}
+		t.indexInputs(j, spec)
 	}
 	before, after := j, proto.CloneOf(j)
 	adopt(after)
@@ -568,14 +572,13 @@ func (t *tx) archiveJob(j *Job, c *command.ArchiveJobs) {
 		return
 	}
 
-	const reason = "its destruction time has passed"
 	due := j.DestructionUs
 	if !isFinal(j) {
-		j = t.abort(j, reason, false)
+		j = t.abort(j, reasonArchived, false)
 	}
 	before, after := j, proto.CloneOf(j)
 	setPhase(after, uws.Archived)
-	after.Reason, after.DestructionUs = reason, due
+	after.Reason, after.DestructionUs = reasonArchived, due
 	t.saveJob(before, after)
 	t.putIndex(keyPurge(j.Id))
 }

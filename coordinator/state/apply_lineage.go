@@ -63,7 +63,7 @@ func (t *tx) indexInputs(j *Job, spec *Spec) {
 			continue
 		}
 		t.addUse(j, entity, in.Name)
-		if in.Source != command.Input_JOB {
+		if in.Source != command.Input_JOB && !in.Gone {
 			t.addInputOccurrence(j, entity, in.Sha256)
 		}
 	}

@@ -101,7 +101,7 @@ func (t *tx) filesOfRecord(j *Job) []reference {
 			}
 		}
 		for _, l := range spec.FormerLogs {
-			if IsFormerProvenance(l) {
+			if IsFormerProvenance(l) || j.HasLogs() {
 				files = append(files, reference{logHolder(j.Id, 0), l.Sha256})
 			}
 		}
@@ -203,7 +203,8 @@ func (t *tx) purgeSpec(j *Job, resultsUsed bool) {
 		bare := &Spec{Externals: spec.Externals}
 		for _, in := range spec.Inputs {
 			bare.Inputs = append(bare.Inputs, &command.Input{Name: in.Name, Source: in.Source, Sha256: in.Sha256,
-				Size: in.Size, FromJob: in.FromJob, FromResult: in.FromResult, Upload: in.Upload, Folder: in.Folder})
+				Size: in.Size, FromJob: in.FromJob, FromResult: in.FromResult, Upload: in.Upload, Folder: in.Folder,
+				Gone: in.Gone})
 		}
 		t.put(keySpec(j.Id), bare)
 		return
@@ -239,6 +240,9 @@ func (t *tx) purgeResults(j *Job, resultsUsed bool) {
 	for _, o := range results.Outputs {
 		bare.Outputs = append(bare.Outputs, &command.Output{Id: o.Id, Collection: o.Collection, Sha256: o.Sha256,
 			Size: o.Size, ContentType: o.ContentType, Files: o.Files, Stay: o.Stay})
+	}
+	for _, o := range results.Gone {
+		bare.Gone = append(bare.Gone, &command.Output{Id: o.Id, Collection: o.Collection})
 	}
 	t.put(keyResults(j.Id), bare)
 }

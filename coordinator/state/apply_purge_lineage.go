@@ -43,6 +43,11 @@ func (t *tx) purgeParts(j *Job, prefix key, resultsUsed bool, limit int) bool {
 				return false
 			}
 		}
+		for _, f := range part.Gone {
+			if !t.purgeFormerFile(j, f.FormerId, limit) {
+				return false
+			}
+		}
 		if t.keysLeft(limit) < 1 {
 			return false
 		}
@@ -152,7 +157,7 @@ func (t *tx) removeUse(j *Job, entity, sha string) {
 	if !t.get(k, r) || r.Kind != OccurrenceRecord_INPUT {
 		return
 	}
-	switch other := t.findOtherJob(prefixUse(entity), j.Id); {
+	switch other := t.findOtherUser(entity, j.Id); {
 	case other == "":
 		t.delete(k)
 	case r.Job == j.Id:
@@ -173,7 +178,7 @@ func (t *tx) removeResultUse(id string, in *command.Input) {
 		return
 	}
 	t.putIndex(keyPurge(source.Id))
-	k := keyOccurrence(in.Sha256, prov.ResultID(in.FromJob, in.FromResult).Local)
+	k := keyOccurrence(t.contentOfResult(in), prov.ResultID(in.FromJob, in.FromResult).Local)
 	if !t.isResultUsed(in.FromJob, in.FromResult, id) && t.has(k) {
 		t.delete(k)
 	}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"consort/coordinator/command"
@@ -20,6 +21,25 @@ func (j *Job) RanElsewhere() bool { return j.IsAsImported() && phase(j) != uws.P
 
 // IsReplaceable reports whether another import replaces a job.
 func (j *Job) IsReplaceable() bool { return j.IsAsImported() && j.Former.Unended && isListed(j) }
+
+// reasonArchived is the reason of a job that was archived here. A job that was imported as ARCHIVED has another one.
+const reasonArchived = "its destruction time has passed"
+
+// IsRepairable reports whether an import may add the files that an ended job lacks. It may not if they were deleted here.
+func (j *Job) IsRepairable() bool {
+	return j.RanElsewhere() && !j.Former.Unended && !j.Deleted && !j.WasArchivedHere()
+}
+
+// WasArchivedHere reports whether the files of a job were deleted at the end of their retention.
+func (j *Job) WasArchivedHere() bool {
+	return isArchived(j) && j.Reason == reasonArchived
+}
+
+// HasLogs reports whether the logs of a job are kept. Those of an archived job are, if it was imported with them.
+func (j *Job) HasLogs() bool { return !isArchived(j) || j.Former.GetKeepsLogs() }
+
+// Recorded returns the outputs that provenance knows: also those of an imported job of which no file is left.
+func (r *Results) Recorded() []*command.Output { return slices.Concat(r.GetOutputs(), r.GetGone()) }
 
 // FormerJob returns where a former id leads. The job may be deleted.
 func (v *View) FormerJob(formerID string) (*FormerJob, error) {

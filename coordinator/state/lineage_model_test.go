@@ -113,15 +113,22 @@ func (l expectedIndexes) addJob(v *View, j *Job) error {
 	known := j.QueuedUs > 0 || j.Deleted
 	for _, in := range spec.Inputs {
 		if in.Source == command.Input_JOB {
-			if source := headOrEmpty(v, in.FromJob); source.Deleted {
+			sum := in.Sha256
+			results, _ := v.Results(in.FromJob)
+			if in.Gone && len(results.GetOutputs()) > 0 {
+				sum = results.Outputs[0].Sha256
+			}
+			if source := headOrEmpty(v, in.FromJob); source.Deleted && len(results.GetGone()) == 0 {
 				entity := prov.ResultID(in.FromJob, in.FromResult).Local
-				l.addOccurrence(in.Sha256, entity, fmt.Sprint("RESULT", in.FromJob, source.ResultsEpoch, entity, 0, "", ""))
+				l.addOccurrence(sum, entity, fmt.Sprint("RESULT", in.FromJob, source.ResultsEpoch, entity, 0, "", ""))
 			}
 			if known {
 				l.addUse(j, prov.ResultID(in.FromJob, in.FromResult).Local, in.Name)
 			}
 		}
-		if in.Upload != "" && known {
+		if in.Upload != "" && known && in.Gone {
+			l.addUse(j, prov.UploadID(in.Upload).Local, in.Name)
+		} else if in.Upload != "" && known {
 			l.addFetched(j, prov.UploadID(in.Upload).Local, in.Sha256, in.Name)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -33,6 +34,11 @@ func drawImport(t *rapid.T, n int) *command.ImportedJob {
 		in := &command.Input{Name: fmt.Sprint("in", i), FormerId: id, Upload: fmt.Sprint("u", n, id)}
 		if rapid.Bool().Draw(t, "is sent") {
 			in.Sha256, in.Size = sha(id), 3
+		} else {
+			in.Gone = rapid.Bool().Draw(t, "is gone")
+		}
+		if maker, isResult := strings.CutPrefix(id, "out"); isResult && rapid.Bool().Draw(t, "names its maker") {
+			in.FormerMaker = "old" + maker
 		}
 		r.Inputs = append(r.Inputs, in)
 	}
@@ -46,6 +52,47 @@ func drawImport(t *rapid.T, n int) *command.ImportedJob {
 		c.LastPart = &command.ImportedPart{Files: []*command.File{
 			{Output: "a", Path: "a", Sha256: sha(id), Size: 3, FormerId: id},
 		}}
+		c.Aliases = []*command.FormerAlias{{Id: "also " + id, SameAs: id}}
+		if rapid.Bool().Draw(t, "it is gone") {
+			c.Outputs[0] = &command.Output{Id: "a", FileName: "a", GoneFiles: 1, FormerId: id}
+			c.LastPart = &command.ImportedPart{Gone: []*command.File{{Output: "a", Path: "a", FormerId: id}}}
+		}
+	}
+	c.KeepsLogs = rapid.Bool().Draw(t, "keeps its logs")
+	return c
+}
+
+// drawRepair returns a repair of job n with other inputs, and with its result if that was gone.
+func drawRepair(t *rapid.T, n int, w *testStore) *command.ImportedJob {
+	held, drawn := w.head(jobID(n)), drawImport(t, n)
+	c := &command.ImportedJob{
+		Request: drawn.Request, FormerId: drawn.FormerId, CreatedUs: 5e6, Phase: held.Phase, Logs: drawn.Logs,
+		Repairs: held.Version,
+	}
+	if n <= 2 { // other jobs use its result, and no job uses the result of a later one
+		isResult := func(in *command.Input) bool { return strings.HasPrefix(in.FormerId, "out") }
+		c.Request.Inputs = slices.DeleteFunc(c.Request.Inputs, isResult)
+	}
+	if isArchived(held) && rapid.Bool().Draw(t, "comes back") {
+		c.Phase = "COMPLETED"
+	}
+	var hashes [][]byte
+	_ = w.s.View(func(v *View) error { // a job without results has no parts
+		results, _ := v.Results(held.Id)
+		c.Outputs = results.Recorded()
+		for number := range results.GetParts() {
+			part, _ := readOne(v, keyPart(held.Id, importedEpoch, number), new(ManifestPart))
+			hashes = append(hashes, command.PartHash(part.Files))
+		}
+		return nil
+	})
+	c.StagedParts, c.StagedHash = int32(len(hashes)), command.ManifestHash(hashes)
+	lacksResult := len(c.Outputs) == 0 || c.Outputs[0].Files == 0
+	if lacksResult && len(drawn.LastPart.GetFiles()) > 0 {
+		c.Outputs, c.LastPart, c.Aliases = drawn.Outputs, drawn.LastPart, drawn.Aliases
+	}
+	if isArchived(held) && c.LastPart == nil && !lacksResult { // the files of its results are deleted
+		c.Phase = held.Phase
 	}
 	return c
 }
@@ -67,7 +114,7 @@ func TestModelOfImports(t *testing.T) {
 			}
 			return results[0].(*command.Result)
 		}
-		apply(&command.FeatureLevel{Level: command.LevelSecondRelease})
+		apply(&command.FeatureLevel{Level: command.LevelNextRelease})
 		apply(&command.SaveUser{Name: "alice", Create: true})
 
 		const jobs = 8
@@ -95,8 +142,9 @@ func TestModelOfImports(t *testing.T) {
 				apply(&command.DeleteJobs{Ids: []string{id}})
 				m.deleted = true
 			case action == 1 && m.phase == "PENDING":
-				apply(&command.RunJob{Id: id})
-				m.phase, m.adopted = "QUEUED", true
+				if apply(&command.RunJob{Id: id}).Code != command.Result_INVALID { // otherwise an input is gone
+					m.phase, m.adopted = "QUEUED", true
+				}
 			case action == 2 && m.phase == "PENDING":
 				apply(&command.UpdateJob{Id: id, Unset: []string{"in0"}})
 				m.adopted = true
@@ -104,6 +152,12 @@ func TestModelOfImports(t *testing.T) {
 				apply(&command.UpdateJob{Id: id, DestructionUs: proto.Int64(1)})
 				apply(&command.ArchiveJobs{Ids: []string{id}, DueUs: 1})
 				m.phase = "ARCHIVED"
+			case action == 4 && !m.deleted && w.head(id).IsRepairable():
+				c := drawRepair(rt, n, w)
+				if got := apply(&command.ImportJobs{Source: "old", Jobs: []*command.ImportedJob{c}}).Imported[0]; got.Job != id {
+					rt.Fatalf("repair with %v: %v, want that it is accepted", c, got)
+				}
+				m.phase = c.Phase
 			default:
 				entries = append(entries, purgeAllQueued(rt, w)...)
 			}

@@ -1120,10 +1120,11 @@ type Former struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	BatchId       string                 `protobuf:"bytes,2,opt,name=batch_id,json=batchId,proto3" json:"batch_id,omitempty"`
-	Public        bool                   `protobuf:"varint,3,opt,name=public,proto3" json:"public,omitempty"`   // everybody may read it at its former addresses
-	Unended       bool                   `protobuf:"varint,4,opt,name=unended,proto3" json:"unended,omitempty"` // it had not ended there, so a later import replaces it
-	Adopted       bool                   `protobuf:"varint,5,opt,name=adopted,proto3" json:"adopted,omitempty"` // it came as a draft, and was changed, run or aborted here. Now it is like other jobs
-	Words         []string               `protobuf:"bytes,6,rep,name=words,proto3" json:"words,omitempty"`      // of id, for the search
+	Public        bool                   `protobuf:"varint,3,opt,name=public,proto3" json:"public,omitempty"`                           // everybody may read it at its former addresses
+	Unended       bool                   `protobuf:"varint,4,opt,name=unended,proto3" json:"unended,omitempty"`                         // it had not ended there, so a later import replaces it
+	Adopted       bool                   `protobuf:"varint,5,opt,name=adopted,proto3" json:"adopted,omitempty"`                         // it came as a draft, and was changed, run or aborted here. Now it is like other jobs
+	Words         []string               `protobuf:"bytes,6,rep,name=words,proto3" json:"words,omitempty"`                              // of id, for the search
+	KeepsLogs     bool                   `protobuf:"varint,1160,opt,name=keeps_logs,json=keepsLogs,proto3" json:"keeps_logs,omitempty"` // it came as ARCHIVED, with its logs; from level 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1198,6 +1199,13 @@ func (x *Former) GetWords() []string {
 		return x.Words
 	}
 	return nil
+}
+
+func (x *Former) GetKeepsLogs() bool {
+	if x != nil {
+		return x.KeepsLogs
+	}
+	return false
 }
 
 // FormerJob leads from a former id to a job. It stays when the job is deleted, so that no import brings that back.
@@ -1442,6 +1450,7 @@ type Spec struct {
 	IgnoredFields      string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`              // as in CreateJob
 	MoreMemory         *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                // as in CreateJob
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
+	FormerAliases      []*command.FormerAlias `protobuf:"bytes,1160,rep,name=former_aliases,json=formerAliases,proto3" json:"former_aliases,omitempty"`             // likewise; from level 15
 	Portals            []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                               // as in CreateJob. It gets only credentials that all of them may use
 	Sources            string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                               // of a script; see command.StoreSources
 	After              *command.After         `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`                                                   // from level 13. Its sources are in Job.awaits until they let the job start
@@ -1552,6 +1561,13 @@ func (x *Spec) GetMoreMemory() bool {
 func (x *Spec) GetFormerLogs() []*command.LogFile {
 	if x != nil {
 		return x.FormerLogs
+	}
+	return nil
+}
+
+func (x *Spec) GetFormerAliases() []*command.FormerAlias {
+	if x != nil {
+		return x.FormerAliases
 	}
 	return nil
 }
@@ -2255,6 +2271,7 @@ func (x *Budget) GetUsedUp() bool {
 type ManifestPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Files         []*command.File        `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	Gone          []*command.File        `protobuf:"bytes,1160,rep,name=gone,proto3" json:"gone,omitempty"` // as in ImportedPart; a later part can have such a file after all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2296,6 +2313,13 @@ func (x *ManifestPart) GetFiles() []*command.File {
 	return nil
 }
 
+func (x *ManifestPart) GetGone() []*command.File {
+	if x != nil {
+		return x.Gone
+	}
+	return nil
+}
+
 type Results struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -2305,6 +2329,7 @@ type Results struct {
 	NoteCodes     []string               `protobuf:"bytes,820,rep,name=note_codes,json=noteCodes,proto3" json:"note_codes,omitempty"`    // of these notes; from level 13
 	Values        []*command.Value       `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"`                           // that the code has returned; from level 11
 	ValueNotes    []string               `protobuf:"bytes,161,rep,name=value_notes,json=valueNotes,proto3" json:"value_notes,omitempty"` // which values are left out, and why
+	Gone          []*command.Output      `protobuf:"bytes,1160,rep,name=gone,proto3" json:"gone,omitempty"`                              // outputs of an imported job of which no file is left; from level 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2384,6 +2409,13 @@ func (x *Results) GetValues() []*command.Value {
 func (x *Results) GetValueNotes() []string {
 	if x != nil {
 		return x.ValueNotes
+	}
+	return nil
+}
+
+func (x *Results) GetGone() []*command.Output {
+	if x != nil {
+		return x.Gone
 	}
 	return nil
 }
@@ -5999,14 +6031,16 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"GuestDraft\x12\x1d\n" +
 	"\n" +
 	"expires_us\x18\x01 \x01(\x03R\texpiresUs\x12%\n" +
-	"\x0edestruction_us\x18\x02 \x01(\x03R\rdestructionUs\"\x95\x01\n" +
+	"\x0edestruction_us\x18\x02 \x01(\x03R\rdestructionUs\"\xb5\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
 	"\x06public\x18\x03 \x01(\bR\x06public\x12\x18\n" +
 	"\aunended\x18\x04 \x01(\bR\aunended\x12\x18\n" +
 	"\aadopted\x18\x05 \x01(\bR\aadopted\x12\x14\n" +
-	"\x05words\x18\x06 \x03(\tR\x05words\"R\n" +
+	"\x05words\x18\x06 \x03(\tR\x05words\x12\x1e\n" +
+	"\n" +
+	"keeps_logs\x18\x88\t \x01(\bR\tkeepsLogs\"R\n" +
 	"\tFormerJob\x12\x1b\n" +
 	"\tformer_id\x18\x01 \x01(\tR\bformerId\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
@@ -6021,7 +6055,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x13\n" +
-	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\xca\x05\n" +
+	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\x93\x06\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -6038,7 +6072,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vmore_memory\x18\xa4\x03 \x01(\bH\x00R\n" +
 	"moreMemory\x88\x01\x01\x12=\n" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
-	"formerLogs\x12\x19\n" +
+	"formerLogs\x12G\n" +
+	"\x0eformer_aliases\x18\x88\t \x03(\v2\x1f.consort.command.v1.FormerAliasR\rformerAliases\x12\x19\n" +
 	"\aportals\x18\xd8\x04 \x03(\tR\aportals\x12\x19\n" +
 	"\asources\x18\xdc\x06 \x01(\tR\asources\x120\n" +
 	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterR\x05afterB\x0e\n" +
@@ -6110,9 +6145,10 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05after\x18\x02 \x01(\x05R\x05after\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x05R\x06before\x12\x17\n" +
 	"\acore_ms\x18\x04 \x01(\x03R\x06coreMs\x12\x17\n" +
-	"\aused_up\x18\x05 \x01(\bR\x06usedUp\">\n" +
+	"\aused_up\x18\x05 \x01(\bR\x06usedUp\"m\n" +
 	"\fManifestPart\x12.\n" +
-	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xf7\x01\n" +
+	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\x12-\n" +
+	"\x04gone\x18\x88\t \x03(\v2\x18.consort.command.v1.FileR\x04gone\"\xa8\x02\n" +
 	"\aResults\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\x05R\x05parts\x124\n" +
@@ -6122,7 +6158,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"note_codes\x18\xb4\x06 \x03(\tR\tnoteCodes\x122\n" +
 	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
 	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
-	"valueNotes\"\xf3\x05\n" +
+	"valueNotes\x12/\n" +
+	"\x04gone\x18\x88\t \x03(\v2\x1a.consort.command.v1.OutputR\x04gone\"\xf3\x05\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -6586,20 +6623,21 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*command.Retry)(nil),                   // 67: consort.command.v1.Retry
 	(*command.SiteChoice)(nil),              // 68: consort.command.v1.SiteChoice
 	(*command.LogFile)(nil),                 // 69: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 70: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 71: consort.command.v1.Energy
-	(*command.File)(nil),                    // 72: consort.command.v1.File
-	(*command.Output)(nil),                  // 73: consort.command.v1.Output
-	(*command.Value)(nil),                   // 74: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 75: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 76: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 77: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 78: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 79: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 80: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 81: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 82: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 83: consort.command.v1.ShareJob
+	(*command.FormerAlias)(nil),             // 70: consort.command.v1.FormerAlias
+	(*command.Facts)(nil),                   // 71: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 72: consort.command.v1.Energy
+	(*command.File)(nil),                    // 73: consort.command.v1.File
+	(*command.Output)(nil),                  // 74: consort.command.v1.Output
+	(*command.Value)(nil),                   // 75: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 76: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 77: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 78: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 79: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 80: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 81: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 82: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 83: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 84: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	58, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
@@ -6622,49 +6660,52 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	68, // 17: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
 	64, // 18: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
 	69, // 19: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	63, // 20: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
-	64, // 21: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	70, // 22: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	61, // 23: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	62, // 24: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	17, // 25: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	71, // 26: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	72, // 27: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	73, // 28: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	74, // 29: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	75, // 30: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	65, // 31: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	76, // 32: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 33: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	30, // 34: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	71, // 35: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	77, // 36: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	33, // 37: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	33, // 38: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	33, // 39: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	78, // 40: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	79, // 41: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 42: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	41, // 43: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	43, // 44: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	80, // 45: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	81, // 46: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	20, // 47: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	46, // 48: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	82, // 49: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	51, // 50: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	72, // 51: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	54, // 52: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	55, // 53: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	50, // 54: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	62, // 55: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	68, // 56: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	83, // 57: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	70, // 20: consort.state.v1.Spec.former_aliases:type_name -> consort.command.v1.FormerAlias
+	63, // 21: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
+	64, // 22: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	71, // 23: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	61, // 24: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	62, // 25: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	17, // 26: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	72, // 27: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	73, // 28: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	73, // 29: consort.state.v1.ManifestPart.gone:type_name -> consort.command.v1.File
+	74, // 30: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	75, // 31: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	74, // 32: consort.state.v1.Results.gone:type_name -> consort.command.v1.Output
+	76, // 33: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	65, // 34: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	77, // 35: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 36: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	30, // 37: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
+	72, // 38: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	78, // 39: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	33, // 40: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	33, // 41: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	33, // 42: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	79, // 43: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	80, // 44: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 45: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	41, // 46: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	43, // 47: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	81, // 48: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	82, // 49: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	20, // 50: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	46, // 51: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	83, // 52: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	51, // 53: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	73, // 54: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	54, // 55: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	55, // 56: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	50, // 57: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	62, // 58: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	68, // 59: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	84, // 60: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }

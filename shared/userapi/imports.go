@@ -20,6 +20,7 @@ const MaxImportBytes = 64 << 20
 var ImportedLogs = map[string]string{
 	"stdout": "text/plain", "stderr": "text/plain",
 	"provenance.json": "application/json", "provenance.xml": "text/xml", "provenance.svg": "image/svg+xml",
+	"provenance": "application/json",
 }
 
 // JobImport is the body of POST /api/v1/imports/jobs.
@@ -50,7 +51,8 @@ type ImportedJob struct {
 	Inputs []ImportedFile `json:"inputs,omitempty"`
 	// Results has each file of a pattern. Results whose names are not valid here form the collection other_results.
 	Results []ImportedFile `json:"results,omitempty"`
-	// Logs are named stdout, stderr, provenance.json, provenance.xml and provenance.svg.
+	// Logs are named stdout, stderr, provenance.json, provenance.xml, provenance.svg and provenance. The last one is the
+	// PROV-JSON in which the code has described its own steps.
 	Logs []ImportedFile `json:"logs,omitempty"`
 }
 
@@ -71,14 +73,20 @@ type ImportedFile struct {
 	FormerID   string `json:"formerId,omitempty"`
 	FormerHash string `json:"formerHash,omitempty"`
 	URL        string `json:"url,omitempty"` // from which an input was fetched
+	// OtherFormerIDs are further ids of the same input or result. Only an ended job keeps them, and at most 200.
+	OtherFormerIDs []string `json:"otherFormerIds,omitempty"`
+	// FormerMaker is the former id of the job that made an input.
+	FormerMaker string `json:"formerMaker,omitempty"`
+	// Gone says that the other system has deleted an input or a result. It has no SHA256, but stays in the provenance.
+	Gone bool `json:"gone,omitempty"`
 }
 
 // What has happened to an imported job or account, or would happen.
 const (
 	ImportAdded    = "added"
-	ImportReplaced = "replaced"
-	ImportKept     = "kept"    // it is here already, and stays as it is
-	ImportDeleted  = "deleted" // it was deleted here, and does not come back
+	ImportReplaced = "replaced" // it had not ended, or it lacked files or links
+	ImportKept     = "kept"     // it is here already, and stays as it is
+	ImportDeleted  = "deleted"  // it was deleted here, and does not come back
 	ImportRefused  = "refused"
 )
 
@@ -87,6 +95,8 @@ type ImportOutcome struct {
 	Outcome string   `json:"outcome"`         // added, replaced, kept, deleted or refused
 	ID      string   `json:"id,omitempty"`    // the id of the job here, or the name of the account
 	Notes   []string `json:"notes,omitempty"` // why it was refused, or what differs from the request
+	// Lacks has the names of the files in an outline that a job does not have and will not get.
+	Lacks []string `json:"lacks,omitempty"`
 }
 
 // ImportOutcomes has one outcome for each entry of a request, in the same order.
@@ -98,6 +108,15 @@ type ImportOutcomes struct {
 type ImportCheck struct {
 	Source    string   `json:"source"`
 	FormerIDs []string `json:"formerIds"`
+	// Outlines may have an entry for each former id. A job that lacks something of its outline would be replaced.
+	Outlines []ImportOutline `json:"outlines,omitempty"`
+}
+
+// ImportOutline has the files of a job as in ImportedJob, but needs no SHA-256, so that no file must be read for it.
+type ImportOutline struct {
+	Inputs  []ImportedFile `json:"inputs,omitempty"`
+	Results []ImportedFile `json:"results,omitempty"`
+	Logs    []ImportedFile `json:"logs,omitempty"`
 }
 
 // UserImport is the body of POST /api/v1/imports/users.
@@ -165,10 +184,12 @@ func (c *Client) EarlierImports(ctx context.Context) (*EarlierImports, error) {
 }
 
 // CheckImport returns what ImportJobs would do with jobs that have these former ids. Only those that would be added or
-// replaced must be sent.
-func (c *Client) CheckImport(ctx context.Context, source string, formerIDs []string) ([]ImportOutcome, error) {
+// replaced must be sent. Without outlines, it does not show which jobs are incomplete.
+func (c *Client) CheckImport(
+	ctx context.Context, source string, formerIDs []string, outlines ...ImportOutline,
+) ([]ImportOutcome, error) {
 	var answer ImportOutcomes
-	err := c.postImport(ctx, "/jobs/check", ImportCheck{Source: source, FormerIDs: formerIDs}, &answer)
+	err := c.postImport(ctx, "/jobs/check", ImportCheck{Source: source, FormerIDs: formerIDs, Outlines: outlines}, &answer)
 	return answer.Outcomes, err
 }
 

@@ -68,6 +68,12 @@ func (r Repeat) addParameters(again *Repetition) {
 
 func (r Repeat) addInputs(again *Repetition) {
 	seen, files := map[string]bool{}, r.InputFiles()
+	for _, name := range r.Job.IncompleteInputs { // the server refuses these, so that no job runs without some of its files
+		if !r.isGiven(name) && r.New.Input(name) != nil {
+			again.add(name, r.Old.InputReference(r.Job.ID, name))
+			seen[name] = true
+		}
+	}
 	for i, in := range r.Job.Inputs {
 		isFirst := !seen[in.Name]
 		seen[in.Name] = true

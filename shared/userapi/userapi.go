@@ -74,6 +74,8 @@ type Job struct {
 
 	FormerID      string `json:"formerId,omitempty"`      // of an imported job, in the system that it comes from
 	FormerBatchID string `json:"formerBatchId,omitempty"` // its id in the batch system there
+	// IncompleteInputs names the inputs of which that system had deleted files. Inputs has only the remaining files.
+	IncompleteInputs []string `json:"incompleteInputs,omitempty"`
 
 	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
 

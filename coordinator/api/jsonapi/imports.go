@@ -83,7 +83,7 @@ func (h *Handlers) checkImportedJobs(c *fiber.Ctx) error {
 	if err := h.readImport(c, &r); err != nil {
 		return err
 	}
-	outcomes, err := h.Imports.CheckJobs(request.Context(c), request.Principal(c), r.Source, r.FormerIDs)
+	outcomes, err := h.Imports.CheckJobs(request.Context(c), request.Principal(c), r)
 	return sendOutcomes(c, outcomes, err)
 }
 

@@ -121,7 +121,7 @@ func (d dialect) results(c *fiber.Ctx, j *jobs.Job, url string) (list []uws.Resu
 	}
 
 	for _, l := range j.Logs() {
-		if slices.Contains(logs, l.Name) && uws.Phase(j.Phase) != uws.Archived {
+		if slices.Contains(logs, l.Name) && j.HasLogs() {
 			add(l.Name, url+"/"+l.Name, fiber.MIMETextPlain, "", "")
 		}
 	}

@@ -178,7 +178,7 @@ func results(j *jobs.Job, url string) []uws.Result {
 	}
 
 	for _, l := range j.Logs() {
-		if !archived && isLog(l.Name) {
+		if j.HasLogs() && isLog(l.Name) {
 			list = append(list, uws.Result{
 				ID: l.Name, Href: url + request.EscapePath("results", l.Name), MimeType: uws.PlainTextType, Size: l.Size,
 			})

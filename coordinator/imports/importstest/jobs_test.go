@@ -156,9 +156,9 @@ func TestRepeatedImport(t *testing.T) {
 		all[i].Created = created.Add(time.Hour) // as with another time zone
 		all[i].Results = []userapi.ImportedFile{w.file("answer", "a.txt", "", "late")}
 	}
-	second := w.importJobs("kept replaced replaced kept deleted", all...)
+	second := w.importJobs("replaced replaced replaced kept deleted", all...)
 	w.wantNote(second[3], "has changed")
-	for _, replaced := range first[1:3] {
+	for _, replaced := range first[:3] {
 		w.wantText("/rest/trial/"+replaced.ID+"/results/answer", "late")
 	}
 	w.WantPhase(first[3].ID, "PENDING")

@@ -208,6 +208,12 @@ func (f *codeForm) addEarlierValues(form *request.Form) (problems []definition.P
 			form.Add(field.Name, field.Value)
 		}
 	}
+	for _, name := range f.earlier.IncompleteInputs() {
+		if inputs[name] {
+			const why = "lacks a file that was deleted before the earlier job was imported; choose the files again"
+			problems = append(problems, definition.Problem{Name: name, Why: why})
+		}
+	}
 	for _, file := range f.earlierFiles() {
 		if inputs[file.input] {
 			form.Add(file.input, file.reference)

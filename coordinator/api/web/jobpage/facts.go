@@ -100,7 +100,7 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 		f.BatchJob = d.Former.BatchId
 	}
 	for _, l := range d.Logs() {
-		if (l.Name == "stdout" || l.Name == "stderr") && d.phase() != uws.Archived {
+		if (l.Name == "stdout" || l.Name == "stderr") && d.HasLogs() {
 			f.Logs = append(f.Logs, logFact{l.Name, logAddress(jobs.NewestAttempt, l.Name, 0) + logHead, page.Bytes(l.Size)})
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
-	"consort/shared/uws"
 )
 
 // logView is a part of stdout or stderr.
@@ -42,7 +41,7 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	o := v.options
 	isRequested := o.Log != "" || o.Find != "" || o.Line > 0 || o.Attempt != jobs.NewestAttempt
 	isRunning := !d.ended() && d.Attempt.GetRunningUs() > 0
-	if d.Attempt == nil && !d.RanElsewhere() || d.phase() == uws.Archived || !isRequested && !isRunning {
+	if d.Attempt == nil && !d.RanElsewhere() || !d.HasLogs() || !isRequested && !isRunning {
 		return new(logView), nil
 	}
 
