@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -85,6 +87,14 @@ func (dialect) Start(document []byte) []byte {
 }
 
 func (d dialect) Translate(c *fiber.Ctx, j *jobs.Job, url string, document *uws.Job) (err error) {
+	lists := listedInputs(j)
+	document.Parameters = slices.DeleteFunc(document.Parameters, func(p uws.Parameter) bool {
+		name, _, _ := strings.Cut(p.ID, ".")
+		return lists[name] != ""
+	})
+	for _, name := range slices.Sorted(maps.Keys(lists)) {
+		document.Parameters = append(document.Parameters, uws.Parameter{ID: name, Value: lists[name], ByReference: true})
+	}
 	for i := range document.Parameters {
 		p := &document.Parameters[i]
 		old := oldID(j.Definition, p.ID)

@@ -34,7 +34,7 @@ var controls = []control{
 }
 
 // ReadForm ignores the unknown fields of a new job, because clients of OPUS send many. In a change they are errors.
-func (dialect) ReadForm(
+func (d dialect) ReadForm(
 	c *fiber.Ctx, code *definition.Definition, store request.Store,
 ) (form *request.Form, ignored []string, err error) {
 	limits := request.FormLimits()
@@ -68,7 +68,8 @@ func (dialect) ReadForm(
 		}
 		form.Files = append(form.Files, file)
 	}
-	return form, ignored, nil
+	dropped, err := d.readInputs(c, code, form, isNew)
+	return form, append(ignored, dropped...), err
 }
 
 // translateField returns a field as /rest takes it. One that is not known stays as it is.

@@ -14,6 +14,7 @@ import (
 	apiuws "consort/coordinator/api/uws"
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
+	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/opus"
 	"consort/shared/uws"
@@ -28,7 +29,7 @@ func (h *Handlers) getCodes(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	details := map[string]json.RawMessage{}
+	details, dates := map[string]json.RawMessage{}, map[string]string{}
 	for _, code := range all {
 		d := code.Definition
 		if d.Opus == nil || h.guard.Allow(p, auth.CreateJob, auth.Definition(d.Name)) != nil {
@@ -44,9 +45,10 @@ func (h *Handlers) getCodes(c *fiber.Ctx) error {
 		if details[d.Opus.Name], err = h.describe(c, code); err != nil {
 			return err
 		}
+		dates[d.Opus.Name] = state.Time(code.Record.PublishedUs).UTC().Format("2006-01-02T15:04:05")
 	}
 	return c.JSON(map[string]any{
-		"jobnames": append([]string{}, slices.Sorted(maps.Keys(details))...), "details": details,
+		"jobnames": append([]string{}, slices.Sorted(maps.Keys(details))...), "details": details, "dates": dates,
 	})
 }
 

@@ -25,8 +25,8 @@ func (h *Handlers) getError(c *fiber.Ctx) error {
 	return c.Next()
 }
 
-// getUndeclared answers with a value that only an imported job can have.
-func (h *Handlers) getUndeclared(c *fiber.Ctx) error {
+// getParameter answers with a list of ids, or with a value that only an imported job can have.
+func (h *Handlers) getParameter(c *fiber.Ctx) error {
 	j, _, err := h.lists.ReadJob(c)
 	if err != nil {
 		return err
@@ -34,6 +34,9 @@ func (h *Handlers) getUndeclared(c *fiber.Ctx) error {
 	name, err := request.Param(c, "name")
 	if err != nil {
 		return err
+	}
+	if list := listedInputs(j)[newID(j.Definition, name)]; list != "" {
+		return apiuws.SendText(c, list)
 	}
 	for _, p := range undeclared(j) {
 		if p.ID == name {

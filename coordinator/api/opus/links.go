@@ -53,6 +53,10 @@ func Reference(
 }
 
 func storeReference(ctx context.Context, service *jobs.Service, p auth.Principal, entity string) (string, error) {
+	if isNewInput(entity) {
+		m := newInput.FindStringSubmatch(entity)
+		return definition.ResultScheme + m[1] + "/" + definition.InputPrefix + m[2] + "/" + m[3], nil
+	}
 	if isNewEntity(entity) {
 		_, f, err := findFile(ctx, service, p, entity)
 		if err != nil {

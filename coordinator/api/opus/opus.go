@@ -27,7 +27,7 @@ import (
 // Path is the path with which all routes begin.
 const Path = "/opus"
 
-// listPaths are the paths of the job lists in OPUS 0.5 and 0.6.
+// listPaths are the paths of the job lists in OPUS 0.5, and in later versions.
 var listPaths = []string{"/rest", "/uws"}
 
 // Uploads matches the method and path of the requests that can have large files.
@@ -62,7 +62,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	for _, path := range listPaths {
 		job := Path + path + "/:list/:id" // these come before the routes of UWS that they replace
 		r.Get(job+"/error", h.getError)
-		r.Get(job+"/parameters/:name", h.getUndeclared)
+		r.Get(job+"/parameters/:name", h.getParameter)
 		r.Post(job+"/parameters/:name", h.postParameter)
 		r.Get(job+"/results/:result", h.getLink)
 		for _, f := range provenanceFiles {
@@ -130,6 +130,7 @@ var removedRoutes = []struct{ path, instead string }{
 	{"/handler/*", `the agents of sites report on jobs, and jobs expire by themselves; see "consort site ls"`},
 	{"/maintenance/*", `jobs expire by themselves; "consort job ls" and "consort job why" show the jobs that are ` +
 		"waiting"},
+	{"/manager/*", `agents run the jobs at their sites; see "consort site ls"`},
 	{"/log/*", `"consort audit" shows who did what, and "consort job logs" the output of a job`},
 	{"/jdl_admin/*", insteadForCodes},
 	{"/jdl/*", insteadForCodes},

@@ -229,7 +229,7 @@ func TestDescriptions(t *testing.T) {
 		Method: http.MethodPut, Path: "/api/v1/access", Type: "application/json",
 		Body: strings.NewReader(`{"kind": "definition", "name": "split-table", "users": ["alice"]}`),
 	})
-	w.bob().wantText(w.base+"/jdl", `{"details":{},"jobnames":[]}`)
+	w.bob().wantText(w.base+"/jdl", `{"dates":{},"details":{},"jobnames":[]}`)
 	for _, path := range []string{"/jdl/%s", "/jdl/%s/json", "/jdl/%s/script", "/rest/%s", "/uws/%s/a1b2c3/phase"} {
 		hidden := w.bob().get(http.StatusNotFound, w.base+fmt.Sprintf(path, "Split_Table")).Text()
 		unknown := w.bob().get(http.StatusNotFound, w.base+fmt.Sprintf(path, "Other_Code")).Text()

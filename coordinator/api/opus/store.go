@@ -56,6 +56,9 @@ func findFile(ctx context.Context, service *jobs.Service, p auth.Principal, enti
 }
 
 func (h *Handlers) openFile(ctx context.Context, p auth.Principal, entity string) (*jobs.File, error) {
+	if isNewInput(entity) {
+		return h.openInput(ctx, p, entity)
+	}
 	if !isNewEntity(entity) {
 		return h.jobs.OpenFormerFile(ctx, p, entity)
 	}
@@ -67,6 +70,17 @@ func (h *Handlers) openFile(ctx context.Context, p auth.Principal, entity string
 		return nil, err
 	}
 	return h.jobs.OpenListed(j, f.File)
+}
+
+// openInput opens the file for which isNewInput.
+func (h *Handlers) openInput(ctx context.Context, p auth.Principal, entity string) (*jobs.File, error) {
+	m := newInput.FindStringSubmatch(entity)
+	j, err := h.jobs.Get(ctx, p, "", m[1])
+	if err != nil {
+		return nil, err
+	}
+	number, _ := strconv.Atoi(m[3]) // the pattern has checked it
+	return h.jobs.OpenInput(ctx, j, m[2], number-1)
 }
 
 // getFile answers with the file that has an ID.
