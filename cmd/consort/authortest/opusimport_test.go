@@ -278,6 +278,7 @@ func TestOpusImportReportsDamage(t *testing.T) {
 		t.Errorf("want the URL without its key in %s", got)
 	}
 	r.wantNote(t, "a00003", "n.txt is a symbolic link", false)
+	r.wantNote(t, "results/a00003/n.txt", "no imported job has it", true)
 	r.wantNote(t, "CountWords", "is named countwords-2", false)
 	r.wantNote(t, "lost", "no readable description", false)
 	r.wantNote(t, "carol", "expires 90 days", false)
@@ -285,9 +286,10 @@ func TestOpusImportReportsDamage(t *testing.T) {
 	if r.Jobs != (move.Counts{Added: 11, LeftOut: 2}) || w.jobs()["expired"].Phase != "ARCHIVED" {
 		t.Errorf("%+v; want 11 jobs, of which the archived one without files stays ARCHIVED", r.Jobs)
 	}
-	for entity, status := range map[string]int{"e00001": 200, "e00003": 404, "e00004": 200, "e00011": 404, "f1": 200} {
+	for entity, status := range map[string]int{"e00001": 200, "e00003": 404, "e00004": 200, "f1": 200} {
 		w.wantStatus(status, opustest.Ann, "/store?ID="+entity)
 	}
+	w.wantStatus(http.StatusNotFound, opustest.Guest, "/store?ID=e00011")
 	w.wantStatus(http.StatusNotFound, opustest.Ben, "/store?ID=e00006")
 	w.wantStatus(http.StatusOK, opustest.Ann, "/rest/CountWords/a00002")
 	w.wantStatus(http.StatusUnauthorized, opustest.User{Name: "dave", Token: "remote_user"}, "/jdl")

@@ -14,22 +14,24 @@ import (
 
 	"consort/cmd/consort/cli/move"
 	"consort/cmd/consort/cli/move/installation"
+	"consort/shared/opus"
 )
 
 func (a *App) opusImportCommand() *cobra.Command {
 	var (
 		from           installation.Config
 		settings, zone string
-		dryRun         bool
+		options        move.Config
 	)
 	cmd := command("import FOLDER --settings FILE", "Import the codes, users and jobs of an OPUS installation",
 		`Import the codes, users, tokens, rights, jobs and files of OPUS into a running server. FOLDER is VAR_PATH in the
 OPUS settings. Nothing is written there, and OPUS can keep running. Only operators can do this.
 
-You can interrupt and repeat the command: it adds what is new, and replaces the jobs that had not ended. At the end, it
-prints the commands to run at the sites, and the lines for coordinator.toml and for the proxy at the old URL.
+You can interrupt and repeat the command: it adds what is new, replaces the jobs that had not ended, and completes
+the jobs that lack files or links. At the end, it prints the commands to run at the sites, and the lines for
+coordinator.toml and for the proxy at the old URL.
 
-The exit status is 1 if a code, a user or a job was left out.`,
+The exit status is 1 if a code, a user, a job or a file was left out.`,
 		`  consort opus import /var/opt/opus --settings /opt/opus/.env --zone Europe/Paris --dry-run
   consort opus import /var/opt/opus --settings settings_local.py --database opus.sql`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) (err error) {
@@ -52,13 +54,14 @@ The exit status is 1 if a code, a user or a job was left out.`,
 					time.Now().Format("MST"))
 			}
 			from.Folder = args[0]
-			return adviseOperator(a.importOpus(cmd.Context(), from, dryRun))
+			return adviseOperator(a.importOpus(cmd.Context(), from, options))
 		})
 	flags := cmd.Flags()
 	flags.StringVar(&settings, "settings", "", "`file` with the settings of OPUS: .env, or settings_local.py, which is not run")
 	flags.StringVar(&from.Database, "database", "", "SQLite `file`, or the plain output of pg_dump (default: db/job_database.db in FOLDER)")
 	flags.StringVar(&zone, "zone", "", "time `zone` of the old server, such as Europe/Paris (default: the zone of this machine)")
-	flags.BoolVar(&dryRun, "dry-run", false, "read and check everything, but change nothing")
+	flags.StringVar(&options.InputPrefix, "input-prefix", "", opus.InputPrefixUsage+" (default: what the newest job got)")
+	flags.BoolVar(&options.DryRun, "dry-run", false, "read and check everything, but change nothing")
 	return cmd
 }
 
@@ -73,7 +76,7 @@ type opusReport struct {
 	Apache      []string `json:"apache"`
 }
 
-func (a *App) importOpus(ctx context.Context, from installation.Config, dryRun bool) error {
+func (a *App) importOpus(ctx context.Context, from installation.Config, options move.Config) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -85,19 +88,20 @@ func (a *App) importOpus(ctx context.Context, from installation.Config, dryRun b
 	}
 	defer in.Close()
 
-	report, progress := opusReport{DryRun: dryRun, Notes: []move.Note{}}, a.newMeter()
-	report.Summary, err = move.Run(ctx, move.Config{From: in, To: c, DryRun: dryRun, Progress: progress.show,
-		Note: func(n move.Note) {
-			if n.LeftOut || a.output == jsonFormat {
-				report.Notes = append(report.Notes, n)
-				return
-			}
-			progress.clear()
-			fmt.Fprintln(a.Out, noteLine(n))
-		}})
+	report, progress := opusReport{DryRun: options.DryRun, Notes: []move.Note{}}, a.newMeter()
+	options.From, options.To, options.Progress = in, c, progress.show
+	options.Note = func(n move.Note) {
+		if n.LeftOut || a.output == jsonFormat {
+			report.Notes = append(report.Notes, n)
+			return
+		}
+		progress.clear()
+		fmt.Fprintln(a.Out, noteLine(n))
+	}
+	report.Summary, err = move.Run(ctx, options)
 	progress.clear()
 	if err != nil {
-		if report.Versions.Added+report.Users.Added+report.Jobs.Added > 0 && !dryRun {
+		if report.Versions.Added+report.Users.Added+report.Jobs.Added > 0 && !options.DryRun {
 			a.notify("The import has stopped after %d new jobs. Run the same command again to continue.", report.Jobs.Added)
 		}
 		return cmp.Or(ctx.Err(), err)
@@ -166,8 +170,14 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 			fmt.Fprintf(&text, "  %s\n", safeLine(start+line+end))
 		}
 	}
-	fmt.Fprintf(&text, "\nFiles of these jobs: %d with %s; %d missing, %d changed since OPUS stored them.\n", r.Files,
-		bytesText(r.Bytes), r.MissingFiles, r.ChangedFiles)
+	stored := r.Stored
+	fmt.Fprintf(&text, "\nInputs and results in OPUS: %d with %s; %d imported, %d deleted here, %d unused, %d left out.\n",
+		stored.Files, bytesText(stored.Bytes), stored.Imported, stored.DeletedHere, stored.Unused, stored.LeftOut)
+	if stored.Gone > 0 {
+		fmt.Fprintf(&text, "Further files that OPUS has recorded, but no longer has: %d.\n", stored.Gone)
+	}
+	fmt.Fprintf(&text, "Files and logs that this run has read: %d with %s; %d changed since OPUS stored them.\n", r.Files,
+		bytesText(r.Bytes), r.ChangedFiles)
 	if r.IdleCallers > 0 {
 		fmt.Fprintf(&text, "OPUS users who get no account, because they have no jobs and no roles: %d.\n", r.IdleCallers)
 	}

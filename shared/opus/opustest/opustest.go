@@ -85,6 +85,7 @@ func (in *Installation) Write(name, text string) {
 type Code struct {
 	Name, Script                string
 	Parameters, Inputs, Results []string
+	Lists                       []string // inputs with several files
 }
 
 // VOTable returns the description. It has version 1.
@@ -110,7 +111,8 @@ func (c Code) VOTable() string {
 <DESCRIPTION>A code for tests</DESCRIPTION>
 ` + param("version", "1") + param("executionDuration", "300") + param("script", c.Script) +
 		`<GROUP name="InputParams">` + parameters + "</GROUP>\n" +
-		`<GROUP name="Used">` + entities(c.Inputs, param("url", "file://$ID")) + "</GROUP>\n" +
+		`<GROUP name="Used">` + entities(c.Inputs, param("url", "file://$ID")) +
+		entities(c.Lists, param("url", "file://$ID")+param("multiplicity", "*")) + "</GROUP>\n" +
 		`<GROUP name="Generated">` + entities(c.Results, "") + "</GROUP>\n</RESOURCE></VOTABLE>\n"
 }
 

@@ -22,6 +22,8 @@ type stored struct {
 	userapi.DefinitionVersion
 	content string // empty unless it came from OPUS
 	oldName string
+	// hasOtherPrefix is set if its script gets input files under other names than this run would give it.
+	hasOtherPrefix bool
 }
 
 func (m *mover) moveCodes(ctx context.Context) error {
@@ -89,7 +91,10 @@ func (m *mover) storedVersions(ctx context.Context, name string) (have []stored,
 		if err != nil {
 			return nil, false, err
 		}
-		var content struct{ Opus *definition.Opus }
+		var content struct {
+			Opus   *definition.Opus
+			Inputs []struct{}
+		}
 		text, err := json.Marshal(d.Content)
 		if err != nil {
 			return nil, false, err
@@ -99,6 +104,7 @@ func (m *mover) storedVersions(ctx context.Context, name string) (have []stored,
 		}
 		s := stored{DefinitionVersion: v}
 		if content.Opus != nil {
+			s.hasOtherPrefix = len(content.Inputs) > 0 && content.Opus.InputPrefix != m.prefix
 			s.oldName, s.content = content.Opus.Name, contentOf(func(path string) string {
 				i := slices.IndexFunc(d.Files, func(f userapi.DefinitionFile) bool { return f.Path == path })
 				if i < 0 {
@@ -115,11 +121,11 @@ func (m *mover) storedVersions(ctx context.Context, name string) (have []stored,
 // moveCode publishes the versions that the server lacks, the current one first.
 func (m *mover) moveCode(ctx context.Context, c *code, have []stored) error {
 	for _, v := range c.versions {
-		i := slices.IndexFunc(have, func(s stored) bool {
-			retired := s.Status == "withdrawn" && s.Reason == siteapi.WithdrawnByImport
-			return s.content == v.content && (v.Kind != installation.Current || !retired) &&
-				(v.Kind == installation.Unchecked || !ids.IsDraft(s.Version))
-		})
+		i := findStored(have, v)
+		misnamed := ""
+		if i >= 0 && v.Kind == installation.Current && m.mustRename(c, have, have[i]) {
+			misnamed, i = c.name+"@"+have[i].Version, -1
+		}
 		var err error
 		if i >= 0 {
 			m.Versions.Kept++
@@ -138,18 +144,62 @@ func (m *mover) moveCode(ctx context.Context, c *code, have []stored) error {
 		if err := m.close(ctx, c); err != nil {
 			return err
 		}
+		if err := m.withdraw(ctx, misnamed); err != nil {
+			return err
+		}
 		switch ref := c.name + "@" + v.number; {
 		case have[i].Status == "withdrawn":
 		case v.Kind == installation.Current:
 			c.runnable, m.Current = true, append(m.Current, ref)
-		case v.Kind == installation.Earlier && !m.DryRun:
-			status := userapi.DefinitionStatus{Status: "withdrawn", Reason: siteapi.WithdrawnByImport}
-			if err := m.To.SetDefinitionStatus(ctx, ref, status); err != nil {
+		case v.Kind == installation.Earlier:
+			if err := m.withdraw(ctx, ref); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// findStored returns the place of the stored version with the content of v, or -1. It prefers one with this run's prefix.
+func findStored(have []stored, v *version) int {
+	found := -1
+	for i, s := range have {
+		isRetired := s.Status == "withdrawn" && s.Reason == siteapi.WithdrawnByImport
+		switch {
+		case s.content != v.content:
+		case v.Kind == installation.Current && isRetired:
+		case v.Kind != installation.Unchecked && ids.IsDraft(s.Version):
+		case found < 0, have[found].hasOtherPrefix && !s.hasOtherPrefix:
+			found = i
+		}
+	}
+	return found
+}
+
+// mustRename reports whether the current version of a code must be published again, so that its script gets the right
+// names. A version that an author has withdrawn or replaced here stays as it is.
+func (m *mover) mustRename(c *code, have []stored, current stored) bool {
+	if !current.hasOtherPrefix || current.Status == "withdrawn" {
+		return false
+	}
+	isLater := func(s stored) bool {
+		isOpen := s.Status != "withdrawn" && !ids.IsDraft(s.Version)
+		return isOpen && slices.Compare(parts(s.Version), parts(current.Version)) > 0
+	}
+	if slices.ContainsFunc(have, isLater) {
+		m.note("code", c.old, "an author has published a later version here; check its opus.input_prefix, because in "+
+			"OPUS %s", opus.DescribeInputPrefix(m.prefix))
+		return false
+	}
+	return true
+}
+
+// withdraw withdraws the version with a reference, if that is not empty.
+func (m *mover) withdraw(ctx context.Context, ref string) error {
+	if ref == "" || m.DryRun {
+		return nil
+	}
+	return m.To.SetDefinitionStatus(ctx, ref, userapi.DefinitionStatus{Status: "withdrawn", Reason: siteapi.WithdrawnByImport})
 }
 
 // keep takes a version that an earlier run has published.
@@ -196,7 +246,7 @@ func (m *mover) publish(ctx context.Context, c *code, v *version, have []stored)
 	case v.Kind == installation.Current:
 		if number != own {
 			m.note("code", c.old, "the code is published as version %s, because %s or a later version already "+
-				"exists with different files", number, own)
+				"exists with different files or other names for inputs", number, own)
 		}
 		for _, line := range converted.Report {
 			m.note("code", c.old, "%s", line)

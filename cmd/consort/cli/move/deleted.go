@@ -26,6 +26,7 @@ func (m *mover) findDeletedJobs(ctx context.Context) error {
 				return err
 			} else if !exists {
 				m.DeletedInOpus = append(m.DeletedInOpus, j.ID)
+				m.stock.onlyHere[j.FormerID] = true
 			}
 		}
 		if q.Cursor = page.Next; q.Cursor == "" {

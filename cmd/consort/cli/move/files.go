@@ -6,62 +6,53 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash"
 	"io"
-	"io/fs"
-	"path"
-	"slices"
 	"strings"
 	"sync"
-	"syscall"
 
 	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/userapi"
 )
 
-// errMissing is returned for a file that a job is imported without.
-var errMissing = errors.New("the file is missing")
-
-// isMissing reports whether a file is not there. After other errors, such as a lack of permission, its job is left out,
-// so that a later run can bring it whole.
-func isMissing(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, installation.ErrLink) ||
-		errors.Is(err, installation.ErrNoFile)
-}
-
 var oldHashes = map[string]func() hash.Hash{
 	"1": sha1.New, "224": sha256.New224, "256": sha256.New, "384": sha512.New384, "512": sha512.New,
 }
 
-// readFile describes an input or a result. The file of its entity replaces one that is missing.
-func (r *jobReader) readFile(ctx context.Context, name, at string, e installation.Entity) (userapi.ImportedFile, error) {
-	sum, old, err := r.hash(ctx, at)
-	if isMissing(err) && e.Path != "" && e.Path != at {
-		if otherSum, otherOld, otherErr := r.hash(ctx, e.Path); !isMissing(otherErr) {
-			sum, old, err = otherSum, otherOld, otherErr
-		}
+// readFile completes the outline of an input or a result, and adds its content to the files that are sent.
+func (r *jobReader) readFile(ctx context.Context, f located, file userapi.ImportedFile) (userapi.ImportedFile, error) {
+	if f.missing != nil {
+		return file, r.noteMissing(ctx, f)
 	}
-	switch {
-	case isMissing(err) && r.archived:
-		return userapi.ImportedFile{}, errMissing
-	case isMissing(err):
-		if r.missing++; errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%s is missing", at)
-		}
-		r.note("%v; the job is imported without it", err)
-		return userapi.ImportedFile{}, errMissing
-	case err != nil:
-		return userapi.ImportedFile{}, err
+	sum, old, err := r.hash(ctx, f.at)
+	if err != nil {
+		return file, err
+	}
+	switch e := f.Entity; {
 	case e.Hash != "" && len(e.Hash) == len(old) && !strings.EqualFold(e.Hash, old):
 		r.changed++
-		r.note("%s differs from the hash that OPUS stored, %s; the file is imported as it is now", at, e.Hash)
+		r.note("%s differs from the hash that OPUS stored, %s; the file is imported as it is now", f.Path, e.Hash)
 	case e.Hash != "" && len(e.Hash) != len(old):
-		r.note("%s was not verified: its hash %s does not match the algorithm in SHA_ALGO", at, e.Hash)
+		r.note("%s was not verified: its hash %s does not match the algorithm in SHA_ALGO", f.Path, e.Hash)
 	}
-	return userapi.ImportedFile{Name: name, FileName: path.Base(at), SHA256: sum, ContentType: e.ContentType,
-		FormerID: e.ID, FormerHash: e.Hash}, nil
+	file.SHA256 = sum
+	return file, nil
+}
+
+// noteMissing reports a file that is not there, unless OPUS has deleted it on purpose. takeStock counts those.
+func (r *jobReader) noteMissing(ctx context.Context, f located) error {
+	why := f.missing
+	if f.isAbsent() {
+		onPurpose, err := r.From.HasDeletedFilesOf(ctx, installation.JobOf(f.Path))
+		if onPurpose || err != nil {
+			return err
+		}
+		why = fmt.Errorf("%s is missing", f.Path)
+	}
+	r.missing++
+	r.note("%v; the job is imported without it, and gets it from a later import once it is restored", why)
+	return nil
 }
 
 var buffers = sync.Pool{New: func() any { return new([256 << 10]byte) }}
@@ -116,28 +107,6 @@ func (w *watched) Read(p []byte) (int, error) {
 		w.show(w.read / 1_000_000)
 	}
 	return n, err
-}
-
-// noteUnlisted reports the files among the results of a job that OPUS has never offered.
-func (r *jobReader) noteUnlisted(known map[string]bool) error {
-	folder := "results/" + r.job.ID
-	names, err := r.From.List(folder)
-	if isMissing(err) {
-		return nil
-	}
-	if names = slices.DeleteFunc(names, func(name string) bool { return known[folder+"/"+name] }); len(names) > 0 {
-		r.note("%s has files that the database does not list as results, so they are not imported: %s", folder, some(names))
-	}
-	return err
-}
-
-// noteLooseFiles reports the entities that get no address, because each file here belongs to a job.
-func (m *mover) noteLooseFiles(ctx context.Context) error {
-	ids, err := m.From.LooseEntities(ctx)
-	if len(ids) > 0 {
-		m.note("file", some(ids), "no job has used or produced this file, so it is not imported")
-	}
-	return err
 }
 
 // some lists the first of many names.

@@ -53,6 +53,24 @@ func contentOf(sha256Of func(path string) string) string {
 	return sha256Of(opus.DescriptionFile) + " " + sha256Of(opus.ScriptFile)
 }
 
+// findPrefix decides under which names scripts get their input files.
+func (m *mover) findPrefix(ctx context.Context) (err error) {
+	if m.InputPrefix != "" {
+		m.prefix, err = opus.ParseInputPrefix(m.InputPrefix)
+		return err
+	}
+	var job string
+	if m.prefix, job, err = m.From.InputPrefix(ctx); err != nil {
+		return err
+	}
+	why := "no job shows what this OPUS does"
+	if job != "" {
+		why = "job " + job + " shows that this OPUS does so"
+	}
+	m.note("setting", "--input-prefix", "%s; %s", opus.DescribeInputPrefix(m.prefix), why)
+	return nil
+}
+
 // findCodes reads the descriptions below jdl/ and the copies of the jobs that the server lacks.
 func (m *mover) findCodes(ctx context.Context) error {
 	m.codes = map[string]*code{}
@@ -68,6 +86,7 @@ func (m *mover) findCodes(ctx context.Context) error {
 		return err
 	}
 	m.copies = make([]jobCopy, total)
+	m.compared = make([]*comparison, total)
 	withJobs := map[string]bool{}
 	err = m.eachGroup(ctx, func(rows []row) error {
 		m.Progress(fmt.Sprintf("looking for earlier codes: %d of %d jobs", rows[0].place, total))
@@ -159,6 +178,7 @@ func (m *mover) convert(d installation.Description, o opus.Options) (*opus.Code,
 		return nil, d.Err
 	}
 	o.OldName, o.Script = d.Code, bytes.Clone(d.Script)
+	o.InputPrefix = m.prefix
 	if err := setDefaults(&o, m.From.Settings); err != nil {
 		return nil, err
 	}

@@ -3,12 +3,12 @@ package move
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"consort/cmd/consort/cli/move/installation"
+	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/opus"
 	"consort/shared/prov"
@@ -22,12 +22,11 @@ type jobReader struct {
 	*mover
 	job      *installation.Job
 	progress string
-	// archived jobs may have lost their files on purpose, so each missing one is no news.
-	archived bool
 
 	imported         userapi.ImportedJob
 	err              error // why the job is left out
 	notes            []string
+	paths            []string // of its inputs and results
 	files            []userapi.ImportFile
 	bytes            int64
 	text             int // about the size of its values
@@ -44,8 +43,6 @@ func (r *jobReader) note(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-var archivedMessage = lazyregexp.New(`Job archived \(phase was (\w+)\)`)
-
 func (r *jobReader) read(ctx context.Context, own jobCopy) (job userapi.ImportedJob, err error) {
 	j := r.job
 	owner, hasOwner := r.owners[j.Owner]
@@ -59,23 +56,21 @@ func (r *jobReader) read(ctx context.Context, own jobCopy) (job userapi.Imported
 	job = userapi.ImportedJob{FormerID: j.ID, Definition: r.codes[j.Code].name + "@" + v.number, Owner: owner,
 		Label: j.Label, Phase: j.Phase, Public: !r.From.Settings.CheckOwner, Message: j.Message, BatchID: j.BatchID,
 		Created: j.Created, Started: j.Started, Ended: j.Ended, RunLimitSeconds: int64(j.RunLimit.Seconds())}
-	r.archived, r.text = j.Phase == "ARCHIVED", len(j.Message)
-	if err := r.readFields(ctx, &job, v); err != nil {
+	c, err := findContents(ctx, r.From, j)
+	if err != nil {
 		return job, err
 	}
-	if j.Phase != "PENDING" {
-		if err := r.readResults(ctx, &job, v); err != nil {
-			return job, err
-		}
+	if j.Phase == "ARCHIVED" && !c.staysArchived(j.ID) {
+		job.Phase, job.Message = j.BeforeArchiving()
 	}
-	if m := archivedMessage.FindStringSubmatch(j.Message); r.archived && len(job.Results)+len(job.Logs) > 0 {
-		job.Phase, job.Message = "COMPLETED", strings.Trim(archivedMessage.ReplaceAllString(j.Message, ""), ". ")
-		if m != nil && m[1] != "ARCHIVED" {
-			job.Phase = m[1]
-		}
-		if err := r.keepArchived(ctx, &job); err != nil {
-			return job, err
-		}
+
+	r.paths, r.text = c.paths(), len(j.Message)
+	r.readValues(&job, c, v)
+	if err := r.readInputs(ctx, &job, c, v); err != nil {
+		return job, err
+	}
+	if err := r.readResults(ctx, &job, c, v); err != nil {
+		return job, err
 	}
 	switch job.Phase {
 	case "PENDING", "COMPLETED", "ERROR", "ABORTED", "ARCHIVED":
@@ -87,45 +82,42 @@ func (r *jobReader) read(ctx context.Context, own jobCopy) (job userapi.Imported
 	return job, nil
 }
 
-// keepArchived leaves a job ARCHIVED if OPUS has deleted its results, and only logs are left.
-func (r *jobReader) keepArchived(ctx context.Context, job *userapi.ImportedJob) error {
-	results, err := r.From.Results(ctx, r.job)
-	if len(results) > 0 && len(job.Results) == 0 {
-		job.Phase, job.Message, job.Logs = r.job.Phase, r.job.Message, nil
-	} else if missing := len(results) - len(job.Results); missing > 0 {
-		r.missing += missing
-		r.note("the job is archived, and %d of its %d results are missing", missing, len(results))
-	}
-	return err
+// fieldName returns the name that a field of OPUS has here.
+func fieldName(v *version, old string) (name string, declared bool) {
+	name, declared = opus.Field(v.definition, old)
+	return cmp.Or(name, old), declared
 }
 
-func (r *jobReader) readFields(ctx context.Context, job *userapi.ImportedJob, v *version) error {
-	fields, err := r.From.Fields(ctx, r.job)
-	if err != nil {
-		return err
-	}
-	for _, f := range fields {
-		name, declared := opus.Field(v.definition, f.Name)
-		if !declared {
-			name = f.Name
-		}
+func (r *jobReader) readValues(job *userapi.ImportedJob, c *contents, v *version) {
+	for _, f := range c.values {
+		name, declared := fieldName(v, f.Name)
 		r.text += len(f.Name) + len(f.Text) + 50
 		if !declared && slices.Contains([]string{"runId", "executionDuration", "destruction"}, name) {
 			continue // the job itself has these
 		}
-		if f.Path != "" {
-			file, err := r.readFile(ctx, name, f.Path, f.Entity)
-			if err == nil {
-				job.Inputs = append(job.Inputs, file)
-				continue
-			} else if !errors.Is(err, errMissing) {
-				return err
-			}
+		isURL := definition.ParseReference(f.Text).Kind == definition.FromURL
+		if job.Phase == "PENDING" && isURL && v.definition.Input(name) != nil {
+			job.Inputs = append(job.Inputs, userapi.ImportedFile{Name: name, URL: f.Text})
+			continue
 		}
 		if v.definition.Parameter(name) == nil || f.ByReference {
 			f.Text = r.withoutKeys(name, f.Text)
 		}
 		job.Values = append(job.Values, userapi.ImportedValue{Name: name, Value: f.Text})
+	}
+}
+
+func (r *jobReader) readInputs(ctx context.Context, job *userapi.ImportedJob, c *contents, v *version) error {
+	for _, f := range c.inputs {
+		file, err := r.readFile(ctx, f, f.outlineOfInput())
+		if err != nil {
+			return err
+		}
+		if file.Name, _ = fieldName(v, f.Name); !ids.ValidField(file.Name) {
+			file.Name = "other_input"
+		}
+		r.text += len(f.Path) + 50
+		job.Inputs = append(job.Inputs, file)
 	}
 	return nil
 }
@@ -141,41 +133,33 @@ func (r *jobReader) withoutKeys(name, text string) string {
 	return public
 }
 
-// logFiles has the names of logs on the server, and those of their files.
-var logFiles = [][2]string{{"stdout", "stdout.log"}, {"stderr", "stderr.log"}, {"provenance.json", "provenance.json"},
-	{"provenance.xml", "provenance.xml"}, {"provenance.svg", "provenance.svg"}}
-
-func (r *jobReader) readResults(ctx context.Context, job *userapi.ImportedJob, v *version) error {
-	results, err := r.From.Results(ctx, r.job)
-	if err != nil {
-		return err
-	}
-	known := map[string]bool{}
-	for _, result := range results {
-		name, _ := opus.Result(v.definition, result.Name)
-		known[result.Path], r.text = true, r.text+len(result.Path)+50
-		file, err := r.readFile(ctx, cmp.Or(name, result.Name), result.Path, result.Entity)
-		if errors.Is(err, errMissing) {
-			continue
-		} else if err != nil {
+func (r *jobReader) readResults(ctx context.Context, job *userapi.ImportedJob, c *contents, v *version) error {
+	var unlisted []string
+	for _, f := range c.results {
+		file, err := r.readFile(ctx, f, f.outline())
+		if err != nil {
 			return err
 		}
-		file.ContentType = result.ContentType
+		if name, declared := opus.Result(v.definition, f.Name); declared {
+			file.Name = name
+		}
+		if f.Name == "" {
+			unlisted = append(unlisted, file.FileName)
+		}
+		r.text += len(f.Path) + 50
 		job.Results = append(job.Results, file)
 	}
-	if err := r.noteUnlisted(known); err != nil {
-		return err
+	if len(unlisted) > 0 {
+		r.note("the database does not list these files as results, so they are in the result other_results: %s", some(unlisted))
 	}
-	for _, log := range logFiles {
-		sum, _, err := r.hash(ctx, "jobdata/"+r.job.ID+"/"+log[1])
-		switch {
-		case err == nil:
-			job.Logs = append(job.Logs, userapi.ImportedFile{Name: log[0], SHA256: sum})
-		case errors.Is(err, installation.ErrLink), errors.Is(err, installation.ErrNoFile):
-			r.missing++
-			r.note("%v", err)
-		case !isMissing(err):
+
+	for _, f := range c.logs {
+		log, err := r.readFile(ctx, f, userapi.ImportedFile{Name: f.Name})
+		if err != nil {
 			return err
+		}
+		if f.missing == nil {
+			job.Logs = append(job.Logs, log)
 		}
 	}
 	return nil

@@ -72,10 +72,17 @@ func (m *mover) checkRows(ctx context.Context, rows []row) error {
 		return nil
 	}
 	outcomes, err := m.To.CheckImport(ctx, m.source, formerIDs)
+	if err != nil {
+		return err
+	}
+	var kept []*row
 	for i, o := range outcomes[:min(len(outcomes), len(sound))] {
 		sound[i].outcome = o
+		if o.Outcome == userapi.ImportKept {
+			kept = append(kept, sound[i])
+		}
 	}
-	return err
+	return m.checkKept(ctx, kept)
 }
 
 // readNeeded calls read for all needed jobs at the same time, and returns the results in the places of their rows.
@@ -94,6 +101,7 @@ func readNeeded[T any](rows []row, read func(row) T) []T {
 // batch is jobs with their files.
 type batch struct {
 	jobs  []userapi.ImportedJob
+	paths [][]string // of each job
 	files []userapi.ImportFile
 	bytes int64
 	text  int
@@ -101,6 +109,7 @@ type batch struct {
 
 func (b *batch) add(r *jobReader) {
 	b.jobs, b.files = append(b.jobs, r.imported), append(b.files, r.files...)
+	b.paths = append(b.paths, r.paths)
 	b.bytes, b.text = b.bytes+r.bytes, b.text+r.text
 }
 
@@ -146,23 +155,23 @@ func (m *mover) moveJobs(ctx context.Context) (err error) {
 func (m *mover) take(r row, read *jobReader, b *batch) {
 	switch {
 	case r.Err != nil:
-		m.leaveOut(&m.Jobs, "job", r.ID, r.Err)
+		m.leaveOutJob(r.ID, r.Err)
 		return
 	case read == nil:
-		m.record(&m.Jobs, "job", r.ID, r.outcome)
+		m.recordJob(r.ID, r.outcome, nil)
 		return
 	}
 	for _, text := range read.notes {
 		m.note("job", r.ID, "%s", text)
 	}
 	if read.err != nil {
-		m.leaveOut(&m.Jobs, "job", r.ID, read.err)
+		m.leaveOutJob(r.ID, read.err)
 		return
 	}
 	m.Files, m.Bytes = m.Files+len(read.files), m.Bytes+read.bytes
 	m.MissingFiles, m.ChangedFiles = m.MissingFiles+read.missing, m.ChangedFiles+read.changed
 	if m.DryRun {
-		m.record(&m.Jobs, "job", r.ID, r.outcome)
+		m.recordJob(r.ID, r.outcome, read.paths)
 	} else {
 		b.add(read)
 	}
@@ -184,7 +193,7 @@ func (m *mover) send(ctx context.Context, b *batch) (await func() error) {
 	return sync.OnceValue(func() error {
 		err := <-done
 		for i, o := range outcomes {
-			m.record(&m.Jobs, "job", b.jobs[i].FormerID, o)
+			m.recordJob(b.jobs[i].FormerID, o, b.paths[i])
 		}
 		return err
 	})

@@ -17,6 +17,8 @@ type Config struct {
 	From *installation.Installation
 	// To needs the token of an operator.
 	To *userapi.Client
+	// InputPrefix is for opus.ParseInputPrefix. If it is empty, the jobs of the installation decide.
+	InputPrefix string
 	// DryRun reads everything, and changes nothing on the server.
 	DryRun bool
 	// Progress gets a line for the user, many times a second, and from several goroutines.
@@ -27,7 +29,7 @@ type Config struct {
 
 // Note says what differs from OPUS, or why something was left out.
 type Note struct {
-	Kind    string `json:"kind"` // code, user, application, job or file
+	Kind    string `json:"kind"` // setting, code, user, application, job or file
 	Name    string `json:"name"` // in OPUS
 	Text    string `json:"text"`
 	LeftOut bool   `json:"leftOut,omitempty"`
@@ -48,6 +50,7 @@ type Summary struct {
 	Users        Counts `json:"users"`
 	Applications Counts `json:"applications"`
 	Jobs         Counts `json:"jobs"`
+	Stored       Stored `json:"stored"`
 	// Files and Bytes count the inputs, results and logs of the jobs that were added or replaced.
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"`
@@ -71,18 +74,21 @@ type Summary struct {
 
 // Complete reports whether nothing was left out that a later run could bring.
 func (s *Summary) Complete() bool {
-	return s.Versions.LeftOut+s.Users.LeftOut+s.Applications.LeftOut+s.Jobs.LeftOut == 0
+	return s.Versions.LeftOut+s.Users.LeftOut+s.Applications.LeftOut+s.Jobs.LeftOut+s.Stored.LeftOut == 0
 }
 
 type mover struct {
 	Config
 	Summary
 	source   string
+	prefix   string // of input files, as in definition.Opus
 	accounts []*installation.Account
 	imported map[*installation.Account]bool // by an earlier run
 	owners   map[installation.Login]string  // names on the server; empty for anonymous
 	codes    map[string]*code               // by old name
 	copies   []jobCopy                      // one for each job, in their order
+	compared []*comparison                  // likewise; nil for a job that the server lacks
+	stock    stock
 	groups   map[string]userapi.Group
 	rules    map[string]userapi.Access // by the name of the definition
 	// applications has the names on the server of those that are there, by their tokens.
@@ -91,10 +97,11 @@ type mover struct {
 
 // Run moves an installation. A damaged code, account or job is a note, not an error. The summary is never nil.
 func Run(ctx context.Context, c Config) (*Summary, error) {
-	m := &mover{Config: c, source: c.From.Settings.BaseURL, owners: map[installation.Login]string{},
+	m := &mover{Config: c, source: c.From.Settings.BaseURL, owners: map[installation.Login]string{}, stock: newStock(),
 		Summary: Summary{Current: []string{}, Restricted: []string{}, Invite: []string{}, DeletedInOpus: []string{}}}
-	for _, step := range []func(context.Context) error{m.checkServer, m.findCodes, m.readRights, m.moveUsers,
-		m.moveCodes, m.moveApplications, m.restrictAll, m.limitJobs, m.findDeletedJobs, m.moveJobs, m.noteLooseFiles} {
+	for _, step := range []func(context.Context) error{m.checkServer, m.findPrefix, m.findCodes, m.readRights,
+		m.moveUsers, m.moveCodes, m.moveApplications, m.restrictAll, m.limitJobs, m.findDeletedJobs, m.moveJobs,
+		m.takeStock} {
 		if err := step(ctx); err != nil {
 			return &m.Summary, err
 		}

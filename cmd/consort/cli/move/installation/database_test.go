@@ -80,7 +80,7 @@ func TestDump(t *testing.T) {
 			t.Errorf("%q at %v; want %q at 10:00 UTC", j.Message, j.Created, want)
 		}
 		fields, err := in.Fields(t.Context(), j)
-		if err != nil || len(fields) != 2 || fields[0].Path != "uploads/abc123/in.txt" || fields[1].Path != "" {
+		if err != nil || len(fields) != 2 || fields[0].Files[0].Path != "uploads/abc123/in.txt" || fields[1].Files != nil {
 			t.Errorf("fields: %+v, %v; want a file and a text", fields, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -39,6 +40,8 @@ type Installation struct {
 	zone *time.Location
 	work string // the temporary folder with the copies of the databases
 	db   *database
+
+	looseIDs map[string][]string // of the entities that no job has, by their paths
 }
 
 // Open opens an installation. OPUS may run meanwhile.
@@ -59,6 +62,9 @@ func Open(ctx context.Context, c Config) (_ *Installation, err error) {
 		return nil, err
 	}
 	if in.db, err = in.openDatabase(ctx, c.Database); err != nil {
+		return nil, err
+	}
+	if err := in.findLooseIDs(ctx); err != nil {
 		return nil, err
 	}
 	return in, nil
@@ -110,14 +116,28 @@ func (in *Installation) stat(name string) (info fs.FileInfo, err error) {
 	return info, nil
 }
 
-// OpenFile opens a regular file by its path below the folder.
-func (in *Installation) OpenFile(name string) (*os.File, error) {
+// IsMissing reports whether a file is not there. Other errors, such as a lack of permission, can go away.
+func IsMissing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, ErrLink) ||
+		errors.Is(err, ErrNoFile)
+}
+
+// Check fails unless a path below the folder is that of a regular file.
+func (in *Installation) Check(name string) error {
 	info, err := in.stat(name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s %w", name, ErrNoFile)
+		return fmt.Errorf("%s %w", name, ErrNoFile)
+	}
+	return nil
+}
+
+// OpenFile opens a regular file by its path below the folder.
+func (in *Installation) OpenFile(name string) (*os.File, error) {
+	if err := in.Check(name); err != nil {
+		return nil, err
 	}
 	return in.root.Open(name)
 }

@@ -53,7 +53,7 @@ type setting struct {
 
 var envLine = lazyregexp.New(`(?mi)^[ \t]*(?:export[ \t]+)?OPUS_(\w+)[ \t]*=[ \t]*`)
 
-// ParseSettings reads the .env of OPUS 0.6 or the settings_local.py of 0.5. The kind of the text decides about the
+// ParseSettings reads the .env of OPUS 0.6 and 1.0 or the settings_local.py of 0.5. The kind of the text decides about the
 // defaults. A setting whose value would have to be computed is an error, because a guess could make jobs public.
 func ParseSettings(data []byte) (Settings, error) {
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(usertext.Decode(data))
