@@ -101,7 +101,7 @@ func (h *Handlers) readCode(c *fiber.Ctx) (*definitions.Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	code, err := h.lists.FindCode(request.Principal(c), ref)
+	code, err := h.definitions.Find(request.Principal(c), ref)
 	if err == nil && code.Definition.Opus == nil {
 		return nil, definitions.ErrNotFound
 	}

@@ -31,13 +31,11 @@ func TestLoginPrefixAlwaysChallenges(t *testing.T) {
 	w.Want(http.StatusNotFound, w.GetAs(coordtest.Alice, "/auth/api/v1/jobs"))
 }
 
-// TestGuestCannotTellWhichCodesExist compares the answers for a hidden code with those for an unknown one.
+// TestGuestCannotTellWhichCodesExist compares the answers for a restricted code with those for an unknown one.
 func TestGuestCannotTellWhichCodesExist(t *testing.T) {
-	restricted := coordtest.NewWorld(t)
-	operate(restricted, "PUT /access", `{"kind":"definition","name":"trial","users":["alice"]}`)
-	closed := coordtest.NewWorld(t, func(c *coordinator.Config) { c.Auth.Anonymous = false })
-
-	for name, w := range map[string]*coordtest.World{"restricted code": restricted, "server without guests": closed} {
+	for name, anonymous := range map[string]bool{"server with guests": true, "server without guests": false} {
+		w := coordtest.NewWorld(t, func(c *coordinator.Config) { c.Auth.Anonymous = anonymous })
+		operate(w, "PUT /access", `{"kind":"definition","name":"trial","users":["alice"]}`)
 		paths := []string{"/sync/CODE", "/descriptor/CODE", "/vo/CODE/sync", "/vo/CODE/capabilities", "/vo/CODE/availability"}
 		own := coordtest.JobID(w.CreateAs(coordtest.Alice, "trial"))
 		for _, list := range []string{"/rest/CODE", "/rest/CODE@9", "/vo/CODE/async", "/opus/rest/CODE", "/opus/uws/CODE"} {

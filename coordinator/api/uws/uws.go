@@ -138,23 +138,13 @@ func (h *Handlers) readListRef(c *fiber.Ctx) (string, error) {
 	return h.Dialect.Definition(ref)
 }
 
-// FindCode returns a definition. One that the caller may not use does not exist for the caller, and none exists for a
-// guest who may not list them.
-func (h *Handlers) FindCode(p auth.Principal, ref string) (*definitions.Published, error) {
-	if p.Anonymous {
-		if err := h.Guard.Allow(p, auth.ListDefinitions, auth.Cluster); err != nil {
-			return nil, err
-		}
-	}
-	return h.Definitions.Find(p, ref)
-}
-
-// readCode returns the reference to a definition in the path, and that definition.
+// readCode returns the reference to a definition in the path, and that definition. A definition that the caller may not
+// use does not exist for the caller.
 func (h *Handlers) readCode(c *fiber.Ctx) (ref string, published *definitions.Published, err error) {
 	if ref, err = h.readListRef(c); err != nil {
 		return "", nil, err
 	}
-	published, err = h.FindCode(request.Principal(c), ref)
+	published, err = h.Definitions.Find(request.Principal(c), ref)
 	return ref, published, err
 }
 
@@ -212,7 +202,7 @@ func (h *Handlers) readJobID(c *fiber.Ctx) (name, id string, err error) {
 // checkHidden returns the error for an unknown definition if the caller may neither use the definition of a job nor
 // read the job. Otherwise, the answer would show that there is such a definition.
 func (h *Handlers) checkHidden(c *fiber.Ctx, t target, ref string) error {
-	_, hidden := h.FindCode(t.Principal, ref)
+	_, hidden := h.Definitions.Find(t.Principal, ref)
 	if hidden == nil {
 		return nil
 	}
