@@ -35,6 +35,7 @@ func TestReleases(t *testing.T) {
 		{"old agent", nil, older, upgradeAgentBelowFloor, false},
 		{"values", nil, all[:1], upgradeRoundedValues, false},
 		{"study", nil, all[1:], upgradeStudy, false},
+		{"opus", current, current, upgradeImportOfLists, false},
 		{"scripts", current, all[2:], upgradeScripts, false},
 		{"projects", current, all[3:], upgradeProjects, false},
 	}
