@@ -48,7 +48,7 @@ func TestPython(t *testing.T) {
 func TestPyvoMatchesTwoTables(t *testing.T) {
 	t.Parallel()
 	d := newDev(t, "", "testdata/python")
-	if out := runPython(t, "testdata/pyvo_match.py", d.url+"/rest"); out != "all is well\n" {
+	if out := runPython(t, "testdata/pyvo_match.py", d.url+"/vo/match"); out != "all is well\n" {
 		t.Errorf("got %q", out)
 	}
 }
