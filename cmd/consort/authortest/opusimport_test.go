@@ -162,7 +162,7 @@ func TestOpusImport(t *testing.T) {
 	}
 
 	for user, codes := range map[opustest.User][2]int{opustest.Ann: {200, 200}, opustest.SecondAnn: {404, 200},
-		opustest.Ben: {404, 200}, opustest.Guest: {200, 404}, opustest.Visitor: {200, 404}, {Name: "opus-admin", Token: "TBD!"}: {401, 401}} {
+		opustest.Ben: {404, 200}, opustest.Guest: {200, 401}, opustest.Visitor: {200, 404}, {Name: "opus-admin", Token: "TBD!"}: {401, 401}} {
 		w.wantStatus(codes[0], user, "/jdl/cut_spectrum/json")
 		w.wantStatus(codes[1], user, "/jdl/CountWords/json")
 	}

@@ -174,8 +174,12 @@ func TestHiddenDefinition(t *testing.T) {
 				return fmt.Sprint(a.Status, " ", requestID.ReplaceAllString(strings.ReplaceAll(a.Text(), code, "CODE"), ""))
 			}
 			hidden, missing := answer("trial"), answer("missing")
-			if hidden != missing || !strings.HasPrefix(hidden, "404") {
-				t.Errorf("%q %s %s: %s\nwithout the definition: %s", token, r.method, r.path, hidden, missing)
+			want := "404"
+			if token == "" && strings.HasPrefix(r.path, "/rest/") { // a login might reveal the code
+				want = "401"
+			}
+			if hidden != missing || !strings.HasPrefix(hidden, want) {
+				t.Errorf("%q %s %s: %s\nwithout the definition: %s\nwant %s for both", token, r.method, r.path, hidden, missing, want)
 			}
 		}
 	}
