@@ -26,7 +26,7 @@ var dataNotices = map[string]string{
 	"golang.org/x/net/publicsuffix": "The Public Suffix List (https://publicsuffix.org/list/) is under the Mozilla " +
 		"Public License 2.0.",
 	"consort/shared/votable": "The words of the UCD1+ controlled vocabulary (https://www.ivoa.net/documents/UCD1+/) are " +
-		"by the IVOA, under CC BY 4.0 (https://creativecommons.org/licenses/by/4.0/).",
+		"by the IVOA, under CC0 (https://creativecommons.org/publicdomain/zero/1.0/).",
 }
 
 const imageNotice = "The root certificates in the container image are those of Mozilla's NSS, from the Go module\n" +
