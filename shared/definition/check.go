@@ -200,11 +200,11 @@ func (d *Definition) groupByParameter(given, byName map[string][]string) (proble
 			continue
 		}
 		available := append(parameterNames(d), inputNames(d)...)
-		why := "unknown parameter"
+		why := "unknown parameter; available: "
 		if d.SODAField(name) != nil {
-			why = "this code cannot make such a cut"
+			why = "this code cannot make such a cut; it takes: "
 		}
-		problems = append(problems, Problem{Name: clip(name), Why: why + "; available: " + joinNames(available)})
+		problems = append(problems, Problem{Name: clip(name), Why: why + joinNames(available)})
 	}
 	return withMoreUnknown(problems, unknown)
 }

@@ -149,4 +149,7 @@ func TestCutoutWithPyvo(t *testing.T) {
 	if out := runPython(t, "testdata/soda.py", s.url, image, "fold", "periodogram", "probe"); out != "all is well\n" {
 		t.Errorf("got %q, want that all is well", out)
 	}
+	if out := runPython(t, "testdata/soda_allsky.py", textAfter("cutout/cutout.py")); out != "all is well\n" {
+		t.Errorf("a map of the whole sky: got %q, want that all is well", out)
+	}
 }

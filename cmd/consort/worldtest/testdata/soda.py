@@ -21,7 +21,8 @@ for code in ["cutout", *sys.argv[3:]]:
     answer.raise_for_status()
     votable.parse(io.BytesIO(answer.content), verify="exception")
 
-capabilities = vosi.parse_capabilities(io.BytesIO(requests.get(server + "/vo/cutout/capabilities").content), pedantic=True)
+answer = requests.get(server + "/vo/cutout/capabilities")
+capabilities = vosi.parse_capabilities(io.BytesIO(answer.content), pedantic=True)
 (soda,) = (c for c in capabilities if c.standardid == "ivo://ivoa.net/std/SODA#sync-1.0")
 sync = soda.interfaces[0].accessurls[0].content
 
@@ -51,6 +52,7 @@ check(SodaQuery.from_resource(row, service, circle=(202.47, 47.2, 0.005)).execut
 query = SodaQuery(sync, id=row["obs_publisher_did"])
 query.pos.add((202.47 * u.deg, 47.2 * u.deg, 54 * u.arcsec))
 check(query.execute_stream(), 30)
+check(row.processed(), 100)
 
 for outside in (200, 47, 0.01), (22, -47, 0.01):
     assert row.processed(circle=outside).read() == b"", f"{outside} is outside the image, want no bytes"
