@@ -85,7 +85,7 @@ func (s *Scheduler) closedSites(v *state.View, needs *shape.Needs) (closed []clo
 		case isPassing && (record.ClosedUs > 0 || isDrainedAtSite(site.Poll)):
 			closed = append(closed, closedSite{text: site.Name + ": " + reason.Text()})
 		case poll == nil && s.isAwaited(record), poll != nil && !s.isGone(record):
-			return nil, nil
+			return nil, nil // this site may still take the job
 		}
 	}
 	return closed, nil

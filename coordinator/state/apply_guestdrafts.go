@@ -36,7 +36,7 @@ func (t *tx) markGuestDraft(j *Job) *command.Result {
 	}
 	if drafts := t.usage(j.Owner).Drafts; drafts >= maxGuestDrafts {
 		return refuse(command.Result_OVER_LIMIT, "guests have %d drafts, which is the limit; run the job at once "+
-			"with PHASE=RUN, or log in", drafts)
+			"with PHASE=RUN or at /sync, or log in", drafts)
 	}
 
 	j.GuestDraft = &GuestDraft{ExpiresUs: addSeconds(t.now, guestDraftSeconds)}
