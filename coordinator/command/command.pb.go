@@ -3551,8 +3551,9 @@ type Input struct {
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`     // that this system has recorded
 	FormerUrl     string                 `protobuf:"bytes,212,opt,name=former_url,json=formerUrl,proto3" json:"former_url,omitempty"`        // from which it has fetched the file
 	KeyPortal     string                 `protobuf:"bytes,720,opt,name=key_portal,json=keyPortal,proto3" json:"key_portal,omitempty"`        // origin of the portal that gave the key in url
-	Gone          bool                   `protobuf:"varint,1160,opt,name=gone,proto3" json:"gone,omitempty"`                                 // that system had deleted the file, so there is no sha256, only its provenance
+	Gone          bool                   `protobuf:"varint,1160,opt,name=gone,proto3" json:"gone,omitempty"`                                 // an imported job has only the provenance of the file, and no sha256
 	FormerMaker   string                 `protobuf:"bytes,1161,opt,name=former_maker,json=formerMaker,proto3" json:"former_maker,omitempty"` // the former id of the job that made the file; not stored
+	Withheld      bool                   `protobuf:"varint,1162,opt,name=withheld,proto3" json:"withheld,omitempty"`                         // it stays gone if another job has the file; not stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3732,6 +3733,13 @@ func (x *Input) GetFormerMaker() string {
 		return x.FormerMaker
 	}
 	return ""
+}
+
+func (x *Input) GetWithheld() bool {
+	if x != nil {
+		return x.Withheld
+	}
+	return false
 }
 
 // Gathering describes an input that takes a result of all rows of a sweep.
@@ -11686,6 +11694,7 @@ type ImportedJob struct {
 	// last_part if it gets no further results.
 	Repairs       uint64         `protobuf:"varint,1161,opt,name=repairs,proto3" json:"repairs,omitempty"`
 	Aliases       []*FormerAlias `protobuf:"bytes,1162,rep,name=aliases,proto3" json:"aliases,omitempty"` // at most MaxFormerAliases
+	Spares        []*Input       `protobuf:"bytes,1163,rep,name=spares,proto3" json:"spares,omitempty"`   // uploads that the job has not used; only their former ids lead to them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11842,6 +11851,13 @@ func (x *ImportedJob) GetRepairs() uint64 {
 func (x *ImportedJob) GetAliases() []*FormerAlias {
 	if x != nil {
 		return x.Aliases
+	}
+	return nil
+}
+
+func (x *ImportedJob) GetSpares() []*Input {
+	if x != nil {
+		return x.Spares
 	}
 	return nil
 }
@@ -13238,7 +13254,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\xb7\x06\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\xda\x06\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -13265,7 +13281,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"key_portal\x18\xd0\x05 \x01(\tB\x04\x80\xb5\x18\rR\tkeyPortal\x12\x19\n" +
 	"\x04gone\x18\x88\t \x01(\bB\x04\x80\xb5\x18\x0fR\x04gone\x12(\n" +
-	"\fformer_maker\x18\x89\t \x01(\tB\x04\x80\xb5\x18\x0fR\vformerMaker\"]\n" +
+	"\fformer_maker\x18\x89\t \x01(\tB\x04\x80\xb5\x18\x0fR\vformerMaker\x12!\n" +
+	"\bwithheld\x18\x8a\t \x01(\bB\x04\x80\xb5\x18\x0fR\bwithheld\"]\n" +
 	"\x06Source\x12\n" +
 	"\n" +
 	"\x06UPLOAD\x10\x00\x12\a\n" +
@@ -14039,7 +14056,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"ImportJobs\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x123\n" +
-	"\x04jobs\x18\x02 \x03(\v2\x1f.consort.command.v1.ImportedJobR\x04jobs\"\xac\x05\n" +
+	"\x04jobs\x18\x02 \x03(\v2\x1f.consort.command.v1.ImportedJobR\x04jobs\"\xe6\x05\n" +
 	"\vImportedJob\x127\n" +
 	"\arequest\x18\x01 \x01(\v2\x1d.consort.command.v1.CreateJobR\arequest\x12\x1b\n" +
 	"\tformer_id\x18\x02 \x01(\tR\bformerId\x12\x14\n" +
@@ -14063,7 +14080,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"keeps_logs\x18\x88\t \x01(\bB\x04\x80\xb5\x18\x0fR\tkeepsLogs\x12\x1f\n" +
 	"\arepairs\x18\x89\t \x01(\x04B\x04\x80\xb5\x18\x0fR\arepairs\x12@\n" +
-	"\aaliases\x18\x8a\t \x03(\v2\x1f.consort.command.v1.FormerAliasB\x04\x80\xb5\x18\x0fR\aaliases\"6\n" +
+	"\aaliases\x18\x8a\t \x03(\v2\x1f.consort.command.v1.FormerAliasB\x04\x80\xb5\x18\x0fR\aaliases\x128\n" +
+	"\x06spares\x18\x8b\t \x03(\v2\x19.consort.command.v1.InputB\x04\x80\xb5\x18\x0fR\x06spares\"6\n" +
 	"\vFormerAlias\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
 	"\asame_as\x18\x02 \x01(\tR\x06sameAs\"\x95\x01\n" +
@@ -14492,22 +14510,23 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	72,  // 179: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
 	135, // 180: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
 	134, // 181: consort.command.v1.ImportedJob.aliases:type_name -> consort.command.v1.FormerAlias
-	70,  // 182: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	70,  // 183: consort.command.v1.ImportedPart.gone:type_name -> consort.command.v1.File
-	135, // 184: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	8,   // 185: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	139, // 186: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	100, // 187: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	70,  // 188: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	150, // 189: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	45,  // 190: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	151, // 191: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	152, // 192: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	193, // [193:193] is the sub-list for method output_type
-	193, // [193:193] is the sub-list for method input_type
-	193, // [193:193] is the sub-list for extension type_name
-	191, // [191:193] is the sub-list for extension extendee
-	0,   // [0:191] is the sub-list for field type_name
+	30,  // 182: consort.command.v1.ImportedJob.spares:type_name -> consort.command.v1.Input
+	70,  // 183: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	70,  // 184: consort.command.v1.ImportedPart.gone:type_name -> consort.command.v1.File
+	135, // 185: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	8,   // 186: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	139, // 187: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	100, // 188: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	70,  // 189: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	150, // 190: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	45,  // 191: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	151, // 192: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	152, // 193: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	194, // [194:194] is the sub-list for method output_type
+	194, // [194:194] is the sub-list for method input_type
+	194, // [194:194] is the sub-list for extension type_name
+	192, // [192:194] is the sub-list for extension extendee
+	0,   // [0:192] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }

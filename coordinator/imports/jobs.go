@@ -73,7 +73,9 @@ func (s *Service) ImportJobs(
 	check := userapi.ImportCheck{Source: source}
 	for _, j := range given {
 		check.FormerIDs = append(check.FormerIDs, j.FormerID)
-		check.Outlines = append(check.Outlines, userapi.ImportOutline{Inputs: j.Inputs, Results: j.Results, Logs: j.Logs})
+		check.Outlines = append(check.Outlines, userapi.ImportOutline{
+			Inputs: j.Inputs, Spares: j.Spares, Results: j.Results, Logs: j.Logs,
+		})
 	}
 	outcomes, err := s.CheckJobs(ctx, p, check)
 	if err != nil {

@@ -158,10 +158,11 @@ func (j *preparedJob) stored(what string, f *userapi.ImportedFile) (int64, error
 		strings.ContainsFunc(f.ContentType, unicode.IsControl) {
 		return 0, problemf("%s %.64q: its former id, former hash or media type is malformed or too long", what, f.Name)
 	}
-	if f.Gone && f.SHA256 != "" {
+	isGone := f.Gone || f.Withheld
+	if isGone && f.SHA256 != "" {
 		return 0, problemf("%s %.64q: a file that is gone has no SHA-256", what, f.Name)
 	}
-	if f.Gone {
+	if isGone {
 		return 0, nil
 	}
 	file, err := j.files.Stat(f.SHA256)
@@ -172,37 +173,51 @@ func (j *preparedJob) stored(what string, f *userapi.ImportedFile) (int64, error
 	return file.Size, err
 }
 
+// addInputs adds the inputs and the spare uploads. An input that the code of a draft does not have becomes a spare.
 func (j *preparedJob) addInputs() error {
-	var inputs []*command.Input
-	for n, f := range j.given.Inputs {
+	var inputs, spares []*command.Input
+	for n, f := range slices.Concat(j.given.Inputs, j.given.Spares) {
+		isInput := n < len(j.given.Inputs)
+		if isInput && !ids.ValidField(f.Name) {
+			return problemf("%.80q cannot be the name of an input", f.Name)
+		}
 		in, err := j.input(n, f)
 		if err != nil {
 			return err
 		}
-		if in != nil {
+		if isInput && j.isDraft() && j.definition.Input(f.Name) == nil {
+			j.notef("%s is no input of the draft, because the code has no input %s", cmp.Or(f.FileName, "a file"), f.Name)
+			isInput = false
+		}
+		switch {
+		case in == nil:
+		case isInput:
 			inputs = append(inputs, in)
+		case in.Sha256 != "":
+			spares = append(spares, asSpare(in))
 		}
 	}
-	r := j.body.Request
-	r.Inputs = append(r.Inputs, j.held.mergeInputs(inputs)...)
+	inputs, j.body.Spares = j.held.merge(inputs, spares)
+	j.body.Request.Inputs = append(j.body.Request.Inputs, inputs...)
 	return nil
+}
+
+// asSpare returns the file of an input as an upload that has no role.
+func asSpare(in *command.Input) *command.Input {
+	return &command.Input{
+		FileName: in.FileName, Sha256: in.Sha256, Size: in.Size, ContentType: in.ContentType, Upload: in.Upload,
+		FormerId: in.FormerId, FormerHash: in.FormerHash,
+	}
 }
 
 // input returns the n-th input, or nil if that is left out.
 func (j *preparedJob) input(n int, f userapi.ImportedFile) (*command.Input, error) {
-	if !ids.ValidField(f.Name) {
-		return nil, problemf("%.80q cannot be the name of an input", f.Name)
-	}
-	if j.isDraft() && j.definition.Input(f.Name) == nil {
-		j.notef("input %s is left out, because the code has no such input", f.Name)
-		return nil, nil
-	}
 	in := outlinedInput(f)
 	in.Named = j.definition.Format >= 2
 	in.Upload = ids.ImportedUpload(j.given.Created, j.body.Request.Id, fmt.Sprint(n, " ", f.SHA256))
 
 	switch {
-	case f.SHA256 != "", f.Gone:
+	case f.SHA256 != "", in.Gone:
 		size, err := j.stored("input", &f)
 		if err != nil {
 			return nil, err
@@ -223,7 +238,8 @@ func (j *preparedJob) input(n int, f userapi.ImportedFile) (*command.Input, erro
 
 // outlinedInput returns what is known of an input without its content.
 func outlinedInput(f userapi.ImportedFile) *command.Input {
-	in := &command.Input{Name: f.Name, FormerId: f.FormerID, FormerMaker: f.FormerMaker, Gone: f.Gone}
+	in := &command.Input{Name: f.Name, FormerId: f.FormerID, FormerMaker: f.FormerMaker, Withheld: f.Withheld}
+	in.Gone = f.Gone || f.Withheld
 	if f.FileName != "" {
 		in.FileName = storedName(f.FileName)
 	}
@@ -242,7 +258,7 @@ func (j *preparedJob) addLogs() error {
 			continue
 		}
 		isSame := func(l *command.LogFile) bool { return l.Name == f.Name }
-		if userapi.ImportedLogs[f.Name] == "" || f.Gone || slices.ContainsFunc(j.body.Logs, isSame) {
+		if userapi.ImportedLogs[f.Name] == "" || f.Gone || f.Withheld || slices.ContainsFunc(j.body.Logs, isSame) {
 			return problemf("log %.64q is unknown, or is given twice", f.Name)
 		}
 		size, err := j.stored("log", &f)
@@ -258,7 +274,7 @@ func (j *preparedJob) addAliases() {
 	if j.isDraft() { // its inputs can change
 		return
 	}
-	all := append(j.held.aliases, j.held.newAliases(slices.Concat(j.given.Inputs, j.given.Results))...)
+	all := append(j.held.aliases, j.held.newAliases(slices.Concat(j.given.Inputs, j.given.Spares, j.given.Results))...)
 	if len(all) > command.MaxFormerAliases {
 		j.notef("its files have %d further ids, of which only the first %d are kept", len(all), command.MaxFormerAliases)
 		all = all[:command.MaxFormerAliases]

@@ -14,13 +14,14 @@ import (
 	"consort/shared/uws"
 )
 
-// This file completes a job that an earlier import has left incomplete. A repair only adds: the job keeps each file that
-// it has, also if the other system has deleted that file since, and each file keeps its identifier in provenance.
+// This file completes a job that an earlier import has left incomplete. The job keeps each of its own files, also if
+// the other system has deleted that file since, and each file keeps its identifier in provenance.
 
 // heldJob is what the server has of an imported job. The zero value has nothing.
 type heldJob struct {
 	job        *state.Job
 	inputs     []*command.Input
+	spares     []*command.Input
 	formerLogs []*command.LogFile
 	aliases    []*command.FormerAlias
 	results    map[string][]*command.File // by their paths, also those that are gone
@@ -35,7 +36,7 @@ func readHeld(v *state.View, j *state.Job) (*heldJob, error) {
 	}
 	isValues := func(in *command.Input) bool { return in.Source == command.Input_PARAMETERS }
 	h := &heldJob{
-		job: j, inputs: slices.DeleteFunc(spec.Inputs, isValues), formerLogs: spec.FormerLogs,
+		job: j, inputs: slices.DeleteFunc(spec.Inputs, isValues), spares: spec.FormerSpares, formerLogs: spec.FormerLogs,
 		aliases: spec.FormerAliases, results: map[string][]*command.File{}, isSingle: map[string]bool{},
 	}
 
@@ -95,8 +96,18 @@ func compare(v *state.View, j *state.Job, outline userapi.ImportOutline, outcome
 	unmatched := slices.Clone(held.inputs)
 	for _, f := range outline.Inputs {
 		given := outlinedInput(f)
+		if f.URL != "" && f.SHA256 == "" && !given.Gone { // it is no file of the other system
+			continue
+		}
 		if !held.hasBundle() && lacksInput(v, j, takeInput(&unmatched, given), given) {
 			lacking = append(lacking, cmp.Or(f.FileName, f.FormerID, f.Name))
+		}
+	}
+	hasWrongInput := len(outline.Inputs) > 0 && !held.hasBundle() && slices.ContainsFunc(unmatched, isNoURL)
+	others := slices.Concat(unmatched, held.spares)
+	for _, f := range outline.Spares {
+		if takeInput(&others, outlinedInput(f)) == nil {
+			lacking = append(lacking, f.FileName)
 		}
 	}
 	for _, f := range outline.Results {
@@ -111,14 +122,17 @@ func compare(v *state.View, j *state.Job, outline userapi.ImportOutline, outcome
 	}
 
 	hasRoom := len(held.aliases) < command.MaxFormerAliases
-	lacksAlias := hasRoom && held.newAliases(slices.Concat(outline.Inputs, outline.Results)) != nil
-	if j.IsRepairable() && (len(lacking) > 0 || lacksAlias) {
+	lacksAlias := hasRoom && held.newAliases(slices.Concat(outline.Inputs, outline.Spares, outline.Results)) != nil
+	if j.IsRepairable() && (len(lacking) > 0 || lacksAlias || hasWrongInput) {
 		outcome.Outcome = userapi.ImportReplaced
 	} else {
 		outcome.Lacks = lacking
 	}
 	return nil
 }
+
+// isNoURL reports whether an input is one that an outline would have.
+func isNoURL(in *command.Input) bool { return in.Source != command.Input_URL }
 
 // takeInput removes the input from a list that is the same file as a given one, and returns it. It is nil if there is none.
 func takeInput(list *[]*command.Input, given *command.Input) *command.Input {
@@ -137,9 +151,10 @@ func takeInput(list *[]*command.Input, given *command.Input) *command.Input {
 }
 
 // lacksInput reports whether the input of a job lacks its record, its file, or the link to the job that made it.
+// It also does if the job has a file that must be withheld.
 func lacksInput(v *state.View, j *state.Job, held, given *command.Input) bool {
 	switch {
-	case held == nil, held.Gone && !given.Gone:
+	case held == nil, held.Gone && !given.Gone, !held.Gone && given.Withheld:
 		return true
 	case held.Source != command.Input_UPLOAD, held.FormerId == "", given.FormerMaker == "", !j.IsRepairable():
 		return false
@@ -173,33 +188,47 @@ func (h *heldJob) keepIn(given *userapi.ImportedJob) *userapi.ImportedJob {
 	return &kept
 }
 
-// mergeInputs returns the given inputs in their order, and then those that only the server has.
-func (h *heldJob) mergeInputs(given []*command.Input) (merged []*command.Input) {
-	if h.hasBundle() {
-		return h.inputs
-	}
+// merge returns the inputs and spares of the repaired job. An input that is given replaces the one that the job has,
+// whose other uploads become spares. An input that is not given stays.
+func (h *heldJob) merge(given, givenSpares []*command.Input) (inputs, spares []*command.Input) {
 	unmatched := slices.Clone(h.inputs)
 	for _, in := range given {
 		held := takeInput(&unmatched, in)
 		switch {
 		case held == nil:
-		case held.Gone && !in.Gone, h.isArchived(): // the content must come from the other system
+		case held.Gone && !in.Gone, in.Withheld, h.isArchived(): // the other system decides about the content
 			in.Upload = cmp.Or(held.Upload, in.Upload)
 		default:
 			maker := in.FormerMaker
 			in = proto.CloneOf(held)
 			in.FormerMaker = maker
 		}
-		merged = append(merged, in)
+		inputs = append(inputs, in)
+	}
+	if h.hasBundle() {
+		inputs, unmatched = h.inputs, nil
 	}
 
+	var replaced, kept []*command.Input
 	for _, in := range unmatched {
-		if h.isArchived() && in.Source != command.Input_URL {
+		if slices.ContainsFunc(given, func(other *command.Input) bool { return other.Name == in.Name }) {
+			replaced = append(replaced, in)
+			continue
+		}
+		if h.isArchived() && isNoURL(in) {
 			in.Sha256, in.Size, in.Gone = "", 0, true
 		}
-		merged = append(merged, in)
+		inputs = append(inputs, in)
 	}
-	return merged
+	for _, in := range slices.Concat(h.spares, replaced) {
+		if in.Source == command.Input_UPLOAD && !in.Gone && !h.isArchived() {
+			kept = append(kept, asSpare(in))
+		}
+	}
+	for _, in := range givenSpares {
+		spares = append(spares, cmp.Or(takeInput(&kept, in), in))
+	}
+	return inputs, append(spares, kept...)
 }
 
 // lacksResult compares only paths, because an outline has the results under the names of the other system.

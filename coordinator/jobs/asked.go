@@ -25,7 +25,9 @@ func (j *Job) Asked() userapi.Job {
 	if !j.hidesSources {
 		view.Sources = j.Spec.Sources
 	}
-	view.IncompleteInputs = j.IncompleteInputs()
+	for _, in := range j.GoneInputs {
+		view.GoneInputs = append(view.GoneInputs, userapi.GoneInput{Name: in.Name, FileName: in.FileName, FromJob: in.FromJob})
+	}
 	view.LeftToSlurm = j.Definition.IsLeftToSlurm()
 	view.SlurmKeepsQueue = j.ForSlurm && !j.Waiting
 	j.showSettings(&view)

@@ -34,6 +34,7 @@ type Upload struct {
 	ContentType string
 	Content     content.File  // of a folder: the hash of its list, which is not stored yet, and the size of its files
 	Folder      filelist.List // nil for a file
+	SameAs      string        // "consort:<job>/…" of a file with this content, which the job gets in its place; may be empty
 }
 
 // Request is what a user asks for when creating or changing a job.

@@ -16,13 +16,14 @@ import (
 
 // This file finds imported jobs and their files by the ids that they had in another system.
 
-var errGone = errors.New("the file was deleted before its job was imported")
+var errGone = errors.New("the job was imported without this file")
 
 // takeGoneInputs fills GoneInputs, so that Spec.Inputs has only files.
 func (j *Job) takeGoneInputs() {
-	for _, in := range j.Spec.GetInputs() {
+	for i, in := range j.Spec.GetInputs() {
 		if in.Gone {
 			j.GoneInputs = append(j.GoneInputs, in)
+			j.gonePlaces = append(j.gonePlaces, i)
 		}
 	}
 	if j.GoneInputs != nil {
@@ -30,7 +31,16 @@ func (j *Job) takeGoneInputs() {
 	}
 }
 
-// goneFrom returns how many files of an input were deleted before the job was imported.
+// InputsAsGiven returns Spec.Inputs and GoneInputs, in the order in which the job got them.
+func (j *Job) InputsAsGiven() []*command.Input {
+	all := slices.Clone(j.Spec.Inputs)
+	for i, in := range j.GoneInputs {
+		all = slices.Insert(all, j.gonePlaces[i], in)
+	}
+	return all
+}
+
+// goneFrom returns how many files of an input the job was imported without.
 func (j *Job) goneFrom(input string) (files int) {
 	for _, in := range j.GoneInputs {
 		if in.Name == input {
@@ -50,10 +60,10 @@ func (j *Job) IncompleteInputs() (names []string) {
 	return names
 }
 
-// goneNotes names the inputs and results of which files were deleted before the job was imported.
+// goneNotes names the inputs and results that lack files since the job was imported.
 func (j *Job) goneNotes() (notes siteapi.Notes) {
 	add := func(what string, gone, left int64) {
-		text := fmt.Sprintf("%s lacks files that were deleted before the job was imported: %d of %d", what, gone, gone+left)
+		text := fmt.Sprintf("%s was imported without %d of its %d files", what, gone, gone+left)
 		notes = append(notes, siteapi.Note{Text: text})
 	}
 	for _, name := range j.IncompleteInputs() {
@@ -110,6 +120,9 @@ func (s *Service) FormerFileReference(ctx context.Context, formerID string) (str
 	f, j, err := s.formerFile(ctx, formerID)
 	if err != nil {
 		return "", err
+	}
+	if f.Name == "" && f.Source == command.Input_UPLOAD {
+		return "", fmt.Errorf("%w: no job has used this upload; download it and send it again", command.ErrNotFound)
 	}
 	if f.Source == command.Input_JOB {
 		return definition.ResultScheme + j.Id + "/" + f.FromResult, nil

@@ -86,6 +86,9 @@ func (s *Service) input(
 			return nil, invalidInput(name, "the request does not include the upload %q", ref.Ref)
 		}
 		u := uploads[i]
+		if u.SameAs != "" {
+			return s.jobInput(ctx, p, d, declared, definition.ParseReference(u.SameAs), r, lists)
+		}
 		in := &command.Input{
 			Name: name, Source: command.Input_UPLOAD, FileName: usertext.Clip(path.Base(u.FileName), 255),
 			Sha256: u.Content.SHA256, Size: u.Content.Size, ContentType: usertext.Clip(u.ContentType, 255),
@@ -192,8 +195,8 @@ func (s *Service) reuseInput(
 	}
 	chosen := all
 	if file == "" && j.goneFrom(name) > 0 {
-		return nil, invalidInput(declared.Name, "a file of input %s was deleted before job %s was imported; give this "+
-			"input again", name, j.Id)
+		return nil, invalidInput(declared.Name, "job %s was imported without a file of its input %s; give this "+
+			"input again", j.Id, name)
 	}
 	if file != "" {
 		chosen = named

@@ -30,8 +30,9 @@ type Job struct {
 	Attempt    *state.Attempt    // the newest one; nil before the first lease
 	Hidden     Sources           // what the caller may not know
 
-	// GoneInputs are the inputs of an imported job whose files the other system had deleted. They are not in Spec.Inputs.
+	// GoneInputs are the inputs of an imported job that have only provenance, and no file. They are not in Spec.Inputs.
 	GoneInputs []*command.Input
+	gonePlaces []int // among all inputs
 
 	// ResultsPart is the earlier part of a script whose files are the results, because Attempt has brought none; or nil.
 	ResultsPart *state.Attempt

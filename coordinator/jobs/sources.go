@@ -3,6 +3,7 @@ package jobs
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,6 +16,7 @@ import (
 // Sources are what a job got from other jobs and its reader may not know: only this one job is shared with the reader.
 type Sources struct {
 	Inputs     map[int]*command.Input // by their index in Spec.Inputs, where they have only a name
+	GoneInputs map[int]*command.Input // likewise, by their index in Job.GoneInputs
 	ReusedFrom string                 // the job whose results were copied
 	Keys       bool                   // WithoutKeys has changed a value or an input
 }
@@ -91,6 +93,17 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 		}
 		if !readable {
 			reader.hideInput(i, in)
+		}
+	}
+	reader.GoneInputs, reader.Hidden.GoneInputs = slices.Clone(j.GoneInputs), map[int]*command.Input{}
+	for i, in := range j.GoneInputs {
+		readable, err := s.MayReadInput(v, p, j.Job, in)
+		if err != nil {
+			return nil, err
+		}
+		if !readable {
+			reader.Hidden.GoneInputs[i] = in
+			reader.GoneInputs[i] = &command.Input{Name: in.Name, Source: command.Input_JOB, Gone: true}
 		}
 	}
 	if j.ReusedFrom != "" {

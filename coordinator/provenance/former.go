@@ -42,22 +42,6 @@ func (s *Service) findFormer(v *state.View, p auth.Principal, id string, notFoun
 	return target{}, notFound
 }
 
-// hideGoneInputs is hideSources for the inputs whose files were deleted before the job was imported. They come last.
-func (s *Service) hideGoneInputs(facts *prov.Job, v *state.View, stored *storedJob) error {
-	j := stored.job
-	for i, in := range j.GoneInputs {
-		readable, err := s.cfg.Jobs.MayReadInput(v, stored.caller, j.Job, in)
-		if err != nil {
-			return err
-		}
-		if !readable {
-			id := s.redactedID(stored.caller, node{fileNode, inputEntity(in, "")})
-			facts.Inputs[len(j.Spec.Inputs)+i] = prov.Input{Role: in.Name, Redacted: id.Local}
-		}
-	}
-	return nil
-}
-
 // addGoneMembers adds the files of a collection that were deleted before its job was imported.
 func (s *Service) addGoneMembers(result *prov.Result, j *jobs.Job, o *command.Output) error {
 	if o.GoneFiles == 0 {

@@ -185,6 +185,10 @@ func (s *Service) hideSources(facts *prov.Job, stored *storedJob) {
 			}
 		}
 	}
+	for i, in := range hidden.GoneInputs { // they follow the others
+		id := s.redactedID(stored.caller, node{fileNode, inputEntity(in, "")})
+		facts.Inputs[len(stored.job.Spec.Inputs)+i] = prov.Input{Role: in.Name, Redacted: id.Local}
+	}
 	if hidden.ReusedFrom != "" {
 		facts.ReusedFrom = s.redactedID(stored.caller, node{jobNode, hidden.ReusedFrom}).Local
 	}

@@ -127,9 +127,6 @@ func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits fa
 		if err := s.addGathered(facts, v, stored); err != nil {
 			return err
 		}
-		if err := s.hideGoneInputs(facts, v, stored); err != nil {
-			return err
-		}
 		if err := markDeletedInputs(facts, v); err != nil {
 			return err
 		}

@@ -62,6 +62,29 @@ func (t *tx) removeFormerFile(job, id string) {
 	}
 }
 
+// updateSpares keeps the uploads that a job has not used for as long as its logs, and lets their former ids lead to them.
+func (t *tx) updateSpares(job string, old, spares []*command.Input) {
+	isSpare := func(id string) bool {
+		f := t.formerFile(id)
+		return f.GetJob() == job && f.File.Name == ""
+	}
+	for _, in := range old {
+		t.removeReference(logHolder(job, spareEpoch), in.Sha256)
+		if isSpare(in.FormerId) {
+			t.removeFormerFile(job, in.FormerId)
+		}
+	}
+	for _, in := range spares {
+		t.addReference(logHolder(job, spareEpoch), in.Sha256, in.Size)
+		if t.formerFile(in.FormerId).GetJob() != job { // an input or a result comes first
+			t.addFormerFile(&FormerFile{Job: job, File: in})
+		}
+	}
+}
+
+// spareEpoch holds the references to spare uploads. No job has so many attempts.
+const spareEpoch = 1 << 62
+
 // updateFormerAliases lets the further ids of a job's files lead where their first ids lead.
 func (t *tx) updateFormerAliases(job string, old, aliases []*command.FormerAlias) {
 	for _, a := range old {
@@ -100,10 +123,11 @@ func (t *tx) findFormerInputs(job string, given []*command.Input) (inputs []*com
 			first = nil
 		}
 		in = proto.CloneOf(in)
-		in.FormerMaker = ""
+		isWithheld := in.Withheld
+		in.FormerMaker, in.Withheld = "", false
 
 		switch {
-		case first != nil && (first.File.Gone || in.Gone && !isListed(maker)):
+		case first != nil && (first.File.Gone || isWithheld || in.Gone && !isListed(maker)):
 			in = sameEntity(in, first.File, maker)
 		case first != nil && (in.Sha256 == first.File.Sha256 || in.Sha256 == "" && isListed(maker)):
 			same := proto.CloneOf(first.File)
@@ -212,7 +236,7 @@ func (t *tx) purgeFormerInputs(j *Job, limit int) bool {
 		return true
 	}
 	spec := t.spec(j.Id)
-	for _, in := range spec.Inputs {
+	for _, in := range slices.Concat(spec.Inputs, spec.FormerSpares) {
 		if !t.purgeFormerFile(j, in.FormerId, limit) {
 			return false
 		}

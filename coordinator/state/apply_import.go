@@ -64,7 +64,7 @@ func (t *tx) importJob(source string, c *command.ImportedJob) *command.ImportOut
 	inputs, notes := t.findFormerInputs(id, c.Request.Inputs)
 	spec := &Spec{
 		Parameters: c.Request.Parameters, Inputs: inputs, Resources: c.Request.Resources, Retry: c.Request.Retry,
-		FormerLogs: c.Logs, FormerAliases: c.Aliases,
+		FormerLogs: c.Logs, FormerAliases: c.Aliases, FormerSpares: c.Spares,
 	}
 	j := importedRecord(id, c, spec)
 	if refusal := t.checkImportedAgainstState(j, spec, c); refusal != nil {
@@ -120,6 +120,9 @@ func refusedImport(refusal *command.Result) *command.ImportOutcome {
 func checkImported(c *command.ImportedJob) *command.Result {
 	isWrongTime := func(us int64) bool { return us < 0 || us > maxTimeUs }
 	isWrongLog := func(l *command.LogFile) bool { return !ids.ValidSHA256(l.Sha256) || l.Size < 0 }
+	isWrongSpare := func(in *command.Input) bool {
+		return in.Source != command.Input_UPLOAD || !ids.ValidSHA256(in.Sha256) || in.Size < 0
+	}
 	p := uws.Phase(c.Phase)
 	hasManifest := c.LastPart != nil || c.Repairs > 0 && c.StagedParts > 0
 	switch {
@@ -135,6 +138,8 @@ func checkImported(c *command.ImportedJob) *command.Result {
 		return refuse(command.Result_INVALID, "a job that is PENDING has no results or logs")
 	case c.Unended && p != uws.Pending && p != uws.Error:
 		return refuse(command.Result_INVALID, "a job that has not ended must be imported as PENDING or ERROR")
+	case len(c.Spares) > MaxInputs || slices.ContainsFunc(c.Spares, isWrongSpare):
+		return refuse(command.Result_INVALID, "the job has over %d unused uploads, or one of them is malformed", MaxInputs)
 	case len(c.Aliases) > command.MaxFormerAliases:
 		return refuse(command.Result_TOO_LARGE, "the files of a job have at most %d further ids", command.MaxFormerAliases)
 	case c.Repairs > 0 && (c.Unended || p == uws.Pending):
@@ -281,6 +286,7 @@ func (t *tx) storeImported(before, j *Job, spec *Spec, c *command.ImportedJob) {
 			t.addFormerFile(&FormerFile{Job: j.Id, File: in, Part: importedResults(c).Parts - 1})
 		}
 	}
+	t.updateSpares(j.Id, old.FormerSpares, spec.FormerSpares)
 	t.updateFormerAliases(j.Id, old.FormerAliases, spec.FormerAliases)
 
 	t.useDraft(j)
@@ -349,13 +355,13 @@ func (t *tx) storeImportedPart(job string, number int32, part *command.ImportedP
 	}
 }
 
-// checkNothingGone refuses to run an imported draft of which the other system had deleted an input file.
+// checkNothingGone refuses to run an imported draft that lacks an input file.
 func checkNothingGone(j *Job, spec *Spec) *command.Result {
 	i := slices.IndexFunc(spec.Inputs, (*command.Input).GetGone)
 	if i < 0 {
 		return nil
 	}
-	return refuseJob(j, command.Result_INVALID, "input %.64q: a file was deleted before the job was imported; give "+
+	return refuseJob(j, command.Result_INVALID, "input %.64q: the job was imported without one of its files; give "+
 		"this input again", spec.Inputs[i].Name)
 }
 

@@ -36,11 +36,15 @@ func drawImport(t *rapid.T, n int) *command.ImportedJob {
 			in.Sha256, in.Size = sha(id), 3
 		} else {
 			in.Gone = rapid.Bool().Draw(t, "is gone")
+			in.Withheld = in.Gone && rapid.Bool().Draw(t, "is withheld")
 		}
 		if maker, isResult := strings.CutPrefix(id, "out"); isResult && rapid.Bool().Draw(t, "names its maker") {
 			in.FormerMaker = "old" + maker
 		}
 		r.Inputs = append(r.Inputs, in)
+	}
+	if id := fmt.Sprint("up", n); rapid.Bool().Draw(t, "has a spare") {
+		c.Spares = []*command.Input{{FormerId: id, Upload: fmt.Sprint("s", n), Sha256: sha(id), Size: 3}}
 	}
 	if c.Phase == "PENDING" {
 		return c
@@ -67,7 +71,7 @@ func drawRepair(t *rapid.T, n int, w *testStore) *command.ImportedJob {
 	held, drawn := w.head(jobID(n)), drawImport(t, n)
 	c := &command.ImportedJob{
 		Request: drawn.Request, FormerId: drawn.FormerId, CreatedUs: 5e6, Phase: held.Phase, Logs: drawn.Logs,
-		Repairs: held.Version,
+		Spares: drawn.Spares, Repairs: held.Version,
 	}
 	if n <= 2 { // other jobs use its result, and no job uses the result of a later one
 		isResult := func(in *command.Input) bool { return strings.HasPrefix(in.FormerId, "out") }

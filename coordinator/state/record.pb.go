@@ -1451,6 +1451,7 @@ type Spec struct {
 	MoreMemory         *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                // as in CreateJob
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
 	FormerAliases      []*command.FormerAlias `protobuf:"bytes,1160,rep,name=former_aliases,json=formerAliases,proto3" json:"former_aliases,omitempty"`             // likewise; from level 15
+	FormerSpares       []*command.Input       `protobuf:"bytes,1161,rep,name=former_spares,json=formerSpares,proto3" json:"former_spares,omitempty"`                // likewise; from level 15
 	Portals            []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                               // as in CreateJob. It gets only credentials that all of them may use
 	Sources            string                 `protobuf:"bytes,860,opt,name=sources,proto3" json:"sources,omitempty"`                                               // of a script; see command.StoreSources
 	After              *command.After         `protobuf:"bytes,880,opt,name=after,proto3" json:"after,omitempty"`                                                   // from level 13. Its sources are in Job.awaits until they let the job start
@@ -1568,6 +1569,13 @@ func (x *Spec) GetFormerLogs() []*command.LogFile {
 func (x *Spec) GetFormerAliases() []*command.FormerAlias {
 	if x != nil {
 		return x.FormerAliases
+	}
+	return nil
+}
+
+func (x *Spec) GetFormerSpares() []*command.Input {
+	if x != nil {
+		return x.FormerSpares
 	}
 	return nil
 }
@@ -6055,7 +6063,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x13\n" +
-	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\x93\x06\n" +
+	"\x04code\x18\xb4\x06 \x01(\tR\x04code\"\xd4\x06\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -6073,7 +6081,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"moreMemory\x88\x01\x01\x12=\n" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
 	"formerLogs\x12G\n" +
-	"\x0eformer_aliases\x18\x88\t \x03(\v2\x1f.consort.command.v1.FormerAliasR\rformerAliases\x12\x19\n" +
+	"\x0eformer_aliases\x18\x88\t \x03(\v2\x1f.consort.command.v1.FormerAliasR\rformerAliases\x12?\n" +
+	"\rformer_spares\x18\x89\t \x03(\v2\x19.consort.command.v1.InputR\fformerSpares\x12\x19\n" +
 	"\aportals\x18\xd8\x04 \x03(\tR\aportals\x12\x19\n" +
 	"\asources\x18\xdc\x06 \x01(\tR\asources\x120\n" +
 	"\x05after\x18\xf0\x06 \x01(\v2\x19.consort.command.v1.AfterR\x05afterB\x0e\n" +
@@ -6661,51 +6670,52 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	64, // 18: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
 	69, // 19: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
 	70, // 20: consort.state.v1.Spec.former_aliases:type_name -> consort.command.v1.FormerAlias
-	63, // 21: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
-	64, // 22: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	71, // 23: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	61, // 24: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	62, // 25: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	17, // 26: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	72, // 27: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	73, // 28: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	73, // 29: consort.state.v1.ManifestPart.gone:type_name -> consort.command.v1.File
-	74, // 30: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	75, // 31: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	74, // 32: consort.state.v1.Results.gone:type_name -> consort.command.v1.Output
-	76, // 33: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	65, // 34: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	77, // 35: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 36: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	30, // 37: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	72, // 38: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	78, // 39: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	33, // 40: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	33, // 41: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	33, // 42: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	79, // 43: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	80, // 44: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 45: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	41, // 46: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	43, // 47: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	81, // 48: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	82, // 49: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	20, // 50: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	46, // 51: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	83, // 52: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	51, // 53: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	73, // 54: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	54, // 55: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	55, // 56: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	50, // 57: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	62, // 58: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	68, // 59: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	84, // 60: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	64, // 21: consort.state.v1.Spec.former_spares:type_name -> consort.command.v1.Input
+	63, // 22: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
+	64, // 23: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	71, // 24: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	61, // 25: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	62, // 26: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	17, // 27: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	72, // 28: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	73, // 29: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	73, // 30: consort.state.v1.ManifestPart.gone:type_name -> consort.command.v1.File
+	74, // 31: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	75, // 32: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	74, // 33: consort.state.v1.Results.gone:type_name -> consort.command.v1.Output
+	76, // 34: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	65, // 35: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	77, // 36: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 37: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	30, // 38: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
+	72, // 39: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	78, // 40: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	33, // 41: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	33, // 42: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	33, // 43: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	79, // 44: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	80, // 45: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 46: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	41, // 47: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	43, // 48: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	81, // 49: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	82, // 50: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	20, // 51: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	46, // 52: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	83, // 53: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	51, // 54: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	73, // 55: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	54, // 56: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	55, // 57: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	50, // 58: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	62, // 59: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	68, // 60: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	84, // 61: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }

@@ -27,16 +27,17 @@ import (
 // record is a userapi.JobRecord while it is made. Until complete, it lacks lists of files and the signature.
 type record struct {
 	userapi.JobRecord
-	service *Service
-	caller  auth.Principal
-	job     *jobs.Job
-	ran     *jobs.Job // job, or the one whose results it has reused
-	member  *member   // while the Study is made
-	code    *state.Definition
-	inputs  []*command.Input // of job, in the order of Inputs
-	places  [][]int          // for each of Inputs and of its sources, the place among the gathered rows
-	hidden  []string         // sources that the caller may not read
-	keys    []string         // of Inputs, to find those that the next job has again
+	service  *Service
+	caller   auth.Principal
+	job      *jobs.Job
+	ran      *jobs.Job // job, or the one whose results it has reused
+	member   *member   // while the Study is made
+	code     *state.Definition
+	inputs   []*command.Input // of job, in the order of Inputs
+	places   [][]int          // for each of Inputs and of its sources, the place among the gathered rows
+	hidden   []string         // sources that the caller may not read
+	goneFrom []source         // the makers of the job's GoneInputs
+	keys     []string         // of Inputs, to find those that the next job has again
 }
 
 // readable fails with command.ErrNotFound unless p may read a job.
@@ -149,7 +150,22 @@ func (r *record) readInputs(v *state.View) error {
 		}
 		r.Inputs, r.inputs, r.places = append(r.Inputs, made), append(r.inputs, in), append(r.places, places)
 	}
+	r.readGoneInputs(v)
 	return nil
+}
+
+// readGoneInputs adds the inputs without which the job was imported. They have no content, and so no From either.
+func (r *record) readGoneInputs(v *state.View) {
+	for _, in := range r.job.Hidden.GoneInputs {
+		r.hidden = append(r.hidden, in.FromJob)
+	}
+	for _, in := range r.job.GoneInputs {
+		r.Inputs = append(r.Inputs, userapi.RecordInput{Name: in.Name, FileName: study.WithoutKeys(in.FileName)})
+		r.inputs, r.places = append(r.inputs, in), append(r.places, nil)
+		if in.FromJob != "" && r.mayRead(v, in.FromJob) {
+			r.goneFrom = append(r.goneFrom, source{in.Name, in.FromJob})
+		}
+	}
 }
 
 // addFetched adds what the site has found behind the URL of the n-th input.

@@ -216,6 +216,13 @@ func (w *Study) add(v *state.View, r *record) error {
 			r.member.sources = append(r.member.sources, source{in.Name, from.Job})
 		}
 	}
+	for _, from := range r.goneFrom {
+		w.enqueue(from.job)
+		r.member.sources = append(r.member.sources, from)
+	}
+	if names := r.job.IncompleteInputs(); names != nil {
+		w.warn("job %s was imported without files of its input %s, so it cannot be run again", r.ID, strings.Join(names, ", "))
+	}
 	s.addMember(r.member)
 	for _, id := range r.hidden {
 		w.hidden[id] = true

@@ -49,6 +49,8 @@ type ImportedJob struct {
 	Values []ImportedValue `json:"values,omitempty"`
 	// If there are more than 100 Inputs, the last files form the folder other_inputs, unless the job is a draft.
 	Inputs []ImportedFile `json:"inputs,omitempty"`
+	// Spares are at most 100 uploads that the job has not used. Only their former ids lead to them.
+	Spares []ImportedFile `json:"spares,omitempty"`
 	// Results has each file of a pattern. Results whose names are not valid here form the collection other_results.
 	Results []ImportedFile `json:"results,omitempty"`
 	// Logs are named stdout, stderr, provenance.json, provenance.xml, provenance.svg and provenance. The last one is the
@@ -79,6 +81,15 @@ type ImportedFile struct {
 	FormerMaker string `json:"formerMaker,omitempty"`
 	// Gone says that the other system has deleted an input or a result. It has no SHA256, but stays in the provenance.
 	Gone bool `json:"gone,omitempty"`
+	// Withheld makes an input Gone although an earlier job has its file, because this job's owner may not read that.
+	Withheld bool `json:"withheld,omitempty"`
+}
+
+// GoneInput is an input file of which an imported job has only the provenance.
+type GoneInput struct {
+	Name     string `json:"name"`
+	FileName string `json:"fileName,omitempty"`
+	FromJob  string `json:"fromJob,omitempty"`
 }
 
 // What has happened to an imported job or account, or would happen.
@@ -115,6 +126,7 @@ type ImportCheck struct {
 // ImportOutline has the files of a job as in ImportedJob, but needs no SHA-256, so that no file must be read for it.
 type ImportOutline struct {
 	Inputs  []ImportedFile `json:"inputs,omitempty"`
+	Spares  []ImportedFile `json:"spares,omitempty"`
 	Results []ImportedFile `json:"results,omitempty"`
 	Logs    []ImportedFile `json:"logs,omitempty"`
 }

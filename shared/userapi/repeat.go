@@ -68,10 +68,10 @@ func (r Repeat) addParameters(again *Repetition) {
 
 func (r Repeat) addInputs(again *Repetition) {
 	seen, files := map[string]bool{}, r.InputFiles()
-	for _, name := range r.Job.IncompleteInputs { // the server refuses these, so that no job runs without some of its files
-		if !r.isGiven(name) && r.New.Input(name) != nil {
-			again.add(name, r.Old.InputReference(r.Job.ID, name))
-			seen[name] = true
+	for _, in := range r.Job.GoneInputs { // the server refuses these, so that no job runs without some of its files
+		if !seen[in.Name] && !r.isGiven(in.Name) && r.New.Input(in.Name) != nil {
+			again.add(in.Name, r.Old.InputReference(r.Job.ID, in.Name))
+			seen[in.Name] = true
 		}
 	}
 	for i, in := range r.Job.Inputs {

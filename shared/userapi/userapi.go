@@ -74,8 +74,8 @@ type Job struct {
 
 	FormerID      string `json:"formerId,omitempty"`      // of an imported job, in the system that it comes from
 	FormerBatchID string `json:"formerBatchId,omitempty"` // its id in the batch system there
-	// IncompleteInputs names the inputs of which that system had deleted files. Inputs has only the remaining files.
-	IncompleteInputs []string `json:"incompleteInputs,omitempty"`
+	// GoneInputs are the input files without which the job was imported. Inputs has only the other files.
+	GoneInputs []GoneInput `json:"goneInputs,omitempty"`
 
 	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
 

@@ -102,6 +102,10 @@ func TestOpusImportOfLists(t *testing.T) {
 		t.Errorf("a second run: %+v; want that it keeps all jobs, and counts the same files", again.Summary)
 	}
 
+	last := w.jobs()["after-archived"].ID
+	w.WantWords(w.operator.ok("prov cite", last), "frame 1 (2 jobs)", "stack 1 (2 jobs)")
+	w.WantWords(w.operator.ok("prov show", last), "1.tile", "c.txt")
+
 	// No job runs without a file that it should have.
 	refusal := w.post(http.StatusBadRequest, opustest.Ann, "/uws/stack/b00009/phase", "PHASE", "RUN")
 	w.WantWords(refusal.Text(), "frames", "give this input again")
@@ -118,8 +122,7 @@ func TestOpusImportRepairsLists(t *testing.T) {
 		in.Exec("UPDATE job_parameters SET value = substr(value, instr(value, ' ') + 1) WHERE name = 'frames'")
 		in.Exec(`DELETE FROM used WHERE entity_id NOT IN (SELECT value FROM job_parameters WHERE jobid = used.jobid)`)
 	})
-	r := w.runImport(1, "--input-prefix", "none")
-	r.wantNote(t, "uploads/b00003/b.txt, uploads/b00008/d.txt", "no imported job has it", true)
+	w.runImport(0, "--input-prefix", "none")
 	before := w.jobs()
 	const ofUpload = "/provsap?RESPONSEFORMAT=PROV-N&DEPTH=0&ID=a00002"
 	_, upload := opustest.Get(t, opustest.Ann, w.URL+"/opus"+ofUpload)
@@ -210,7 +213,7 @@ func TestOpusImportCountsWhatIsStored(t *testing.T) {
 		t.Errorf("results: %+v; want other_results", east.Results)
 	}
 	w.WantWords(w.operator.ok("prov export --format n", east.ID), "step")
-	w.wantText("/uws/stack/b00004/parameters/frames", "f00001 f00002")
+	w.wantText("/uws/stack/b00004/parameters/frames", "f00002 f00001")
 }
 
 func TestOpusTakesIDsAsInputs(t *testing.T) {
@@ -271,4 +274,77 @@ func TestImportedCodeGetsTheNamesOfItsOpus(t *testing.T) {
 	code := filepath.Join(t.TempDir(), "code")
 	user{t: t}.ok("definition import", description, code)
 	wantRun(t, code, []string{file("a.txt", "1")}, "out out.txt: 6b86b2_a.txt")
+}
+
+// TestOpusImportFollowsChangedInputs has drafts whose input was given again. OPUS then keeps the rows of the first files.
+func TestOpusImportFollowsChangedInputs(t *testing.T) {
+	w := newListWorld(t)
+	w.runImport(0)
+	w.change(func(in *opustest.Installation) {
+		for job, text := range map[string]string{"b00003": "f00002", "b00004": "https://example.org/x.txt", "b00008": "f00001"} {
+			in.Exec("UPDATE job_parameters SET value = ? WHERE jobid = ? AND name = 'frames'", text, job)
+		}
+		in.Exec("UPDATE job_parameters SET name = 'old' WHERE jobid = 'b00009' AND name = 'frames'")
+		in.AddJobWithList(opustest.Job{ID: "b00010", Phase: "PENDING", Code: opustest.Stack, Owner: opustest.Ann,
+			Created: time.Unix(1.8e9, 0), Inputs: []opustest.File{{Entity: "a00010", Role: "old", Name: "o.txt", Text: "o"}}})
+	})
+	if r := w.runImport(0); r.Stored.Imported != r.Stored.Files {
+		t.Errorf("%+v; want that all files are imported", r.Stored)
+	}
+	w.wantText("/uws/stack/b00003/parameters/frames", "f00002")
+	w.wantText("/uws/stack/b00004/parameters/frames", "https://example.org/x.txt")
+	w.wantText("/uws/stack/b00008/parameters/frames", "f00001")
+	w.wantLineage("b00003", "back", "two-uploads", "west")
+	w.wantLineage("b00004", "back", "two-ids")
+	for entity, text := range map[string]string{"a00001": "b.txt", "a00004": "d.txt", "a00010": "o"} {
+		w.wantText("/store?ID="+entity, text)
+		w.wantStatus(http.StatusForbidden, opustest.Ben, "/store?ID="+entity)
+	}
+	if again := w.runImport(0); again.Jobs != (move.Counts{Kept: 10}) {
+		t.Errorf("a further run: %+v; want that it keeps all jobs", again.Jobs)
+	}
+}
+
+func TestOpusImportKeepsTheOnlyCopy(t *testing.T) {
+	w := newListWorld(t)
+	w.change(func(in *opustest.Installation) {
+		in.Write("uploads/b00004/f00002_frame.txt", "west") // it was downloaded, and sent again
+		in.Exec("DELETE FROM jobs WHERE jobid = 'b00002'; DELETE FROM entities WHERE jobid = 'b00002'")
+		in.Archive("b00002")
+	})
+	if r := w.runImport(0); r.Stored.Imported != r.Stored.Files {
+		t.Errorf("%+v; want that all files are imported", r.Stored)
+	}
+	if j := w.jobs()["two-ids"]; len(j.Inputs) != 2 || j.Inputs[0].FileName != "f00002_frame.txt" || j.GoneInputs != nil {
+		t.Errorf("the inputs are %+v, and %+v are gone; want the copy and the other frame", j.Inputs, j.GoneInputs)
+	}
+}
+
+// TestOpusImportWithholdsFilesOfOthers: OPUS lets a job use the file of any id, but refuses the file to that job's owner.
+func TestOpusImportWithholdsFilesOfOthers(t *testing.T) {
+	w := newListWorld(t)
+	withDefault := opustest.Stack
+	withDefault.Lists = []string{"frames=f00001"}
+	w.change(func(in *opustest.Installation) {
+		in.AddCode("stack", withDefault)
+		in.AddJobWithList(opustest.Job{ID: "b00010", Label: "of-ben", Phase: "COMPLETED", Code: opustest.Stack,
+			Owner: opustest.Ben, Created: time.Unix(1.8e9, 0),
+			Inputs: []opustest.File{{Entity: "f00001", Role: "frames"}, {Entity: "a00001", Role: "frames"}}})
+	})
+	r := w.runImport(0)
+	jobs := w.jobs()
+	r.wantNote(t, "b00010", "belongs to another user", false)
+	r.wantNote(t, "stack", "consort job share "+jobs["east"].ID+" --group users", false)
+	if j := jobs["of-ben"]; len(j.Inputs) > 0 || len(j.GoneInputs) != 2 {
+		t.Errorf("Ben's job has the files %+v, and lacks %+v; want that it lacks both", j.Inputs, j.GoneInputs)
+	}
+	w.wantLineage("b00010", "back", "east", "of-ben")
+	w.wantText("/store?ID=a00001", "b.txt")
+	if again := w.runImport(0); again.Jobs != (move.Counts{Kept: 10}) {
+		t.Errorf("a second run: %+v; want that it keeps all jobs", again.Jobs)
+	}
+
+	w.post(http.StatusBadRequest, opustest.Ben, "/uws/stack", "PHASE", "RUN")
+	w.operator.ok("job share", jobs["east"].ID, "--group", "users")
+	w.post(http.StatusSeeOther, opustest.Ben, "/uws/stack", "PHASE", "RUN")
 }

@@ -151,6 +151,11 @@ func earlierJobs(j *userapi.Job, graph *prov.Graph) []earlierJob {
 			from = append(from, earlierJob{input.FromJob, "result was used as " + input.Name})
 		}
 	}
+	for _, input := range j.GoneInputs {
+		if input.FromJob != "" {
+			from = append(from, earlierJob{input.FromJob, "result was used as " + input.Name})
+		}
+	}
 	for use := range graph.Statements(prov.Usage) {
 		if use.Ref(0) != prov.JobID(j.ID) || isOfSweep[use.Ref(1)] {
 			continue

@@ -44,8 +44,36 @@ func (d dialect) readInputs(
 			return nil, err
 		}
 	}
+	if code.InputPrefix() == definition.PrefixID {
+		d.recognizeUploads(c, form.Files)
+	}
 	return dropped, nil
 }
+
+// recognizeUploads finds the files that a user has downloaded from /store, and sends again under the same names.
+func (d dialect) recognizeUploads(c *fiber.Ctx, uploads []jobs.Upload) {
+	ctx, p := request.Context(c), request.Principal(c)
+	for i, u := range uploads {
+		entity, _, _ := strings.Cut(u.FileName, "_")
+		if start := newEntityInName.FindStringSubmatch(u.FileName); start != nil {
+			entity = start[1]
+		}
+		if entity == u.FileName {
+			continue
+		}
+		f, err := d.openFile(ctx, p, entity)
+		if err != nil { // it stays an upload
+			continue
+		}
+		isSame := f.SHA256 == u.Content.SHA256 && downloadName(entity, f.Name) == u.FileName
+		f.Close()
+		if isSame {
+			uploads[i].SameAs, _ = storeReference(ctx, d.jobs, p, entity)
+		}
+	}
+}
+
+var newEntityInName = lazyregexp.New(`^(\w+\.[\w-]+\.[0-9]+)_`)
 
 // addDefault adds the default of an input to a form, if that default is a list or stands for a file of this server.
 func (d dialect) addDefault(c *fiber.Ctx, code *definition.Definition, in *definition.Input, form *request.Form) error {
@@ -142,28 +170,30 @@ func isNewInput(entity string) bool {
 // idsOfInput returns the IDs of the files of an input, with blanks between them. A URL stays as it is.
 func idsOfInput(j *jobs.Job, name string) string {
 	var list []string
-	for _, in := range j.Spec.Inputs {
-		if in.Name == name {
-			list = append(list, cmp.Or(in.FormerId, in.Url, j.Id+".input-"+name+"."+strconv.Itoa(len(list)+1)))
-		}
-	}
-	for _, in := range j.GoneInputs { // so that a client which sends the list again is refused
-		if in.Name == name {
-			list = append(list, in.FormerId)
+	files := 0
+	for _, in := range j.InputsAsGiven() {
+		switch {
+		case in.Name != name:
+		case in.Gone: // it is in the list, so that a client which sends the list again is refused
+			list = append(list, cmp.Or(in.FormerId, "unknown"))
+		default:
+			files++
+			list = append(list, cmp.Or(in.FormerId, in.Url, j.Id+".input-"+name+"."+strconv.Itoa(files)))
 		}
 	}
 	return strings.Join(list, " ")
 }
 
 // listedInputs returns the values of the inputs that are shown as lists, by their names. An imported job with several
-// files in one input comes from OPUS 1.0.1, also if its version of the code does not say so.
+// files in one input comes from OPUS 1.0.1, also if its version of the code does not say so. An input that lacks
+// its file has no link, so it shows the id too.
 func listedInputs(j *jobs.Job) map[string]string {
 	lists := map[string]string{}
 	for i := range j.Definition.Inputs {
 		in := &j.Definition.Inputs[i]
 		list := idsOfInput(j, in.Name)
 		wasList := j.RanElsewhere() && strings.Contains(list, " ")
-		if wasList || list != "" && takesLists(j.Definition, in) {
+		if wasList || slices.Contains(j.IncompleteInputs(), in.Name) || list != "" && takesLists(j.Definition, in) {
 			lists[in.Name] = list
 		}
 	}

@@ -2,6 +2,7 @@ package opus_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,6 +34,14 @@ func TestNewFilesHaveIDs(t *testing.T) {
 	second := alice.post(list, "table", part+","+uploads)
 	for i, id := range strings.Fields(find(alice.read(second).Parameters, "table").Value) {
 		alice.wantText(w.base+"/store?ID="+id, []string{"second\n", "B", "A"}[i])
+	}
+	sentAgain := alice.postParts(list, "table@c.txt", "C", "table@"+part+"_part_01", "second\n", "table@"+part+"_part_01", "other")
+	var makers []string
+	for _, in := range w.View(w.URL + "/api/v1/jobs/" + coordtest.JobID(sentAgain)).Inputs {
+		makers = append(makers, in.FromJob)
+	}
+	if want := []string{"", coordtest.JobID(first), ""}; !slices.Equal(makers, want) {
+		t.Errorf("the uploads come from the jobs %q; want %q, because only the second is that job's file", makers, want)
 	}
 	alice.post(w.list, "table", part) // a code from an earlier OPUS takes it too
 	for _, id := range []string{part, uploads} {

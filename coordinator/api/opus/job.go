@@ -7,6 +7,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	apiuws "consort/coordinator/api/uws"
+	"consort/shared/opus"
 	"consort/shared/uws"
 )
 
@@ -25,7 +26,7 @@ func (h *Handlers) getError(c *fiber.Ctx) error {
 	return c.Next()
 }
 
-// getParameter answers with a list of ids, or with a value that only an imported job can have.
+// getParameter answers with a list of ids, with the label, or with a value that only an imported job can have.
 func (h *Handlers) getParameter(c *fiber.Ctx) error {
 	j, _, err := h.lists.ReadJob(c)
 	if err != nil {
@@ -37,6 +38,9 @@ func (h *Handlers) getParameter(c *fiber.Ctx) error {
 	}
 	if list := listedInputs(j)[newID(j.Definition, name)]; list != "" {
 		return apiuws.SendText(c, list)
+	}
+	if _, isField := opus.Field(j.Definition, name); !isField && name == "runId" && j.Label != "" {
+		return apiuws.SendText(c, j.Label)
 	}
 	for _, p := range undeclared(j) {
 		if p.ID == name {

@@ -21,6 +21,12 @@ func (h *Handlers) getProvenance(c *fiber.Ctx) error {
 			form.Add(name, fallback)
 		}
 	}
+	for _, depth := range form.TakeAll("DEPTH") {
+		if depth == "-1" {
+			depth = "ALL"
+		}
+		form.Add("DEPTH", depth)
+	}
 	for _, id := range form.TakeAll("ID") {
 		form.Add("ID", h.nodeOf(c, id))
 	}

@@ -55,32 +55,32 @@ func findFile(ctx context.Context, service *jobs.Service, p auth.Principal, enti
 	return j, files[number-1], nil
 }
 
-func (h *Handlers) openFile(ctx context.Context, p auth.Principal, entity string) (*jobs.File, error) {
+func (d dialect) openFile(ctx context.Context, p auth.Principal, entity string) (*jobs.File, error) {
 	if isNewInput(entity) {
-		return h.openInput(ctx, p, entity)
+		return d.openInput(ctx, p, entity)
 	}
 	if !isNewEntity(entity) {
-		return h.jobs.OpenFormerFile(ctx, p, entity)
+		return d.jobs.OpenFormerFile(ctx, p, entity)
 	}
-	j, f, err := findFile(ctx, h.jobs, p, entity)
+	j, f, err := findFile(ctx, d.jobs, p, entity)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.jobs.FetchResults(ctx, j, j.Output(f.File.Output)); err != nil {
+	if err := d.jobs.FetchResults(ctx, j, j.Output(f.File.Output)); err != nil {
 		return nil, err
 	}
-	return h.jobs.OpenListed(j, f.File)
+	return d.jobs.OpenListed(j, f.File)
 }
 
 // openInput opens the file for which isNewInput.
-func (h *Handlers) openInput(ctx context.Context, p auth.Principal, entity string) (*jobs.File, error) {
+func (d dialect) openInput(ctx context.Context, p auth.Principal, entity string) (*jobs.File, error) {
 	m := newInput.FindStringSubmatch(entity)
-	j, err := h.jobs.Get(ctx, p, "", m[1])
+	j, err := d.jobs.Get(ctx, p, "", m[1])
 	if err != nil {
 		return nil, err
 	}
 	number, _ := strconv.Atoi(m[3]) // the pattern has checked it
-	return h.jobs.OpenInput(ctx, j, m[2], number-1)
+	return d.jobs.OpenInput(ctx, j, m[2], number-1)
 }
 
 // getFile answers with the file that has an ID.
@@ -105,6 +105,9 @@ func (h *Handlers) getFile(c *fiber.Ctx) error {
 	}
 
 	f.Name = downloadName(entity, f.Name)
+	if strings.HasPrefix(f.ContentType, "text/") && !strings.Contains(f.ContentType, ";") { // as OPUS does
+		f.ContentType += "; charset=UTF-8"
+	}
 	if err := response.SendFile(c, f); err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func TestRepairOfManyResults(t *testing.T) {
 	}
 	id := w.importJobs("added", withEvery(0))[0].ID
 	w.wantText("/rest/trial/"+id+"/results/files/448.tab", "448")
-	w.WantWords(w.read("/rest/trial/"+id), "225 of 450")
+	w.WantWords(w.read("/rest/trial/"+id), "225 of its 450")
 
 	w.importJobs("replaced", withEvery(1))
 	w.importJobs("kept", withEvery(1))

@@ -6,15 +6,18 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+	"strings"
 
 	"consort/cmd/consort/cli/move/installation"
+	"consort/shared/prov"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
 // contents is what OPUS has of a job. Finding it reads no file, so each run does that for all jobs.
 type contents struct {
-	values                []installation.Field
-	inputs, results, logs []located
+	values                        []installation.Field
+	inputs, spares, results, logs []located
 }
 
 // located is a file of a job, with the place at which OPUS has it.
@@ -23,6 +26,7 @@ type located struct {
 	at       string
 	missing  error // why it is not there; nil if it is
 	otherIDs []string
+	withheld bool // it is a file of another user
 }
 
 // logFiles has the names of logs on the server, and those of their files.
@@ -45,7 +49,19 @@ func findContents(ctx context.Context, from *installation.Installation, j *insta
 			c.values = append(c.values, f)
 		}
 	}
-	if c.inputs, err = locateAll(from, inputs); err != nil || j.Phase == "PENDING" {
+	if c.inputs, err = locateAll(from, inputs); err != nil {
+		return nil, err
+	}
+	for i, f := range c.inputs {
+		if c.inputs[i].withheld, err = from.IsHiddenFrom(ctx, j, f.at); err != nil {
+			return nil, err
+		}
+	}
+	spares, err := from.Spares(ctx, j, inputs)
+	if err != nil {
+		return nil, err
+	}
+	if c.spares, err = locateAll(from, spares); err != nil || j.Phase == "PENDING" {
 		return c, err
 	}
 
@@ -81,6 +97,12 @@ func locateAll(from *installation.Installation, files []installation.File) ([]lo
 	return all, nil
 }
 
+// isAddress reports whether a field gives an input by a URL, which OPUS fetches only when the job starts.
+func isAddress(f installation.Field) bool {
+	_, err := siteapi.ParseURL(f.Text)
+	return err == nil && f.ByReference && !strings.Contains(f.Text, " ")
+}
+
 // isAbsent reports whether nothing at all is at the place of a file.
 func (f located) isAbsent() bool { return errors.Is(f.missing, fs.ErrNotExist) }
 
@@ -88,7 +110,7 @@ func (f located) isAbsent() bool { return errors.Is(f.missing, fs.ErrNotExist) }
 func (f located) outline() userapi.ImportedFile {
 	file := userapi.ImportedFile{
 		Name: f.Name, ContentType: f.ContentType, FormerID: f.Entity.ID, FormerHash: f.Entity.Hash, Gone: f.missing != nil,
-		OtherFormerIDs: f.otherIDs,
+		OtherFormerIDs: f.otherIDs, Withheld: f.withheld,
 	}
 	if f.Path != "" {
 		file.FileName = path.Base(f.Path)
@@ -107,6 +129,14 @@ func (c *contents) outline() (o userapi.ImportOutline) {
 	for _, f := range c.inputs {
 		o.Inputs = append(o.Inputs, f.outlineOfInput())
 	}
+	for _, f := range c.values {
+		if isAddress(f) {
+			o.Inputs = append(o.Inputs, userapi.ImportedFile{Name: f.Name, URL: prov.PublicURL(f.Text)})
+		}
+	}
+	for _, f := range c.spares {
+		o.Spares = append(o.Spares, f.outline())
+	}
 	for _, f := range c.results {
 		o.Results = append(o.Results, f.outline())
 	}
@@ -118,11 +148,11 @@ func (c *contents) outline() (o userapi.ImportOutline) {
 	return o
 }
 
-// paths returns where the inputs and results are that OPUS still has.
+// paths returns where the inputs, spares and results are that the job is imported with.
 func (c *contents) paths() (all []string) {
-	for _, list := range [][]located{c.inputs, c.results} {
+	for _, list := range [][]located{c.inputs, c.spares, c.results} {
 		for _, f := range list {
-			if f.missing == nil {
+			if f.missing == nil && !f.withheld {
 				all = append(all, f.at)
 			}
 		}
@@ -147,5 +177,5 @@ func (c *contents) staysArchived(job string) bool {
 		}
 		hasLost = hasLost || isUpload
 	}
-	return hasLost || len(c.logs) == 0
+	return len(c.spares) == 0 && (hasLost || len(c.logs) == 0)
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/move/installation"
-	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/opus"
@@ -95,13 +94,14 @@ func (r *jobReader) readValues(job *userapi.ImportedJob, c *contents, v *version
 		if !declared && slices.Contains([]string{"runId", "executionDuration", "destruction"}, name) {
 			continue // the job itself has these
 		}
-		isURL := definition.ParseReference(f.Text).Kind == definition.FromURL
-		if job.Phase == "PENDING" && isURL && v.definition.Input(name) != nil {
+		isInputByURL := isAddress(f) && v.definition.Input(name) != nil
+		isFetchedLater := isInputByURL && job.Phase == "PENDING"
+		if !isFetchedLater && (v.definition.Parameter(name) == nil || f.ByReference) {
+			f.Text = r.withoutKeys(name, f.Text)
+		}
+		if isInputByURL {
 			job.Inputs = append(job.Inputs, userapi.ImportedFile{Name: name, URL: f.Text})
 			continue
-		}
-		if v.definition.Parameter(name) == nil || f.ByReference {
-			f.Text = r.withoutKeys(name, f.Text)
 		}
 		job.Values = append(job.Values, userapi.ImportedValue{Name: name, Value: f.Text})
 	}
@@ -118,6 +118,13 @@ func (r *jobReader) readInputs(ctx context.Context, job *userapi.ImportedJob, c 
 		}
 		r.text += len(f.Path) + 50
 		job.Inputs = append(job.Inputs, file)
+	}
+	for _, f := range c.spares {
+		file, err := r.readFile(ctx, f, f.outline())
+		if err != nil {
+			return err
+		}
+		job.Spares = append(job.Spares, file)
 	}
 	return nil
 }

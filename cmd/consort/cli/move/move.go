@@ -101,7 +101,7 @@ func Run(ctx context.Context, c Config) (*Summary, error) {
 		Summary: Summary{Current: []string{}, Restricted: []string{}, Invite: []string{}, DeletedInOpus: []string{}}}
 	for _, step := range []func(context.Context) error{m.checkServer, m.findPrefix, m.findCodes, m.readRights,
 		m.moveUsers, m.moveCodes, m.moveApplications, m.restrictAll, m.limitJobs, m.findDeletedJobs, m.moveJobs,
-		m.takeStock} {
+		m.noteDefaults, m.takeStock} {
 		if err := step(ctx); err != nil {
 			return &m.Summary, err
 		}
@@ -109,9 +109,15 @@ func Run(ctx context.Context, c Config) (*Summary, error) {
 	return &m.Summary, nil
 }
 
-// checkServer fails before anything has changed if the caller is no operator.
+// checkServer fails before anything has changed if the caller is no operator, or if the cluster is in an upgrade.
 func (m *mover) checkServer(ctx context.Context) error {
-	_, err := m.To.CheckImport(ctx, m.source, []string{"0"})
+	if _, err := m.To.CheckImport(ctx, m.source, []string{"0"}); err != nil || m.DryRun {
+		return err
+	}
+	cluster, err := m.To.Cluster(ctx)
+	if err == nil && cluster.Level < userapi.NeededLevel { // the server would refuse job after job
+		return fmt.Errorf("an import needs feature level %d; see consort cluster upgrade", userapi.NeededLevel)
+	}
 	return err
 }
 

@@ -11,7 +11,7 @@ import (
 	"consort/shared/userapi"
 )
 
-// Stored counts the inputs and results of OPUS. The count reads its folders, and does not rely on how jobs are read.
+// Stored counts the inputs and results of OPUS. The count reads its folders, so it also finds files that no job names.
 type Stored struct {
 	Files int   `json:"files"`
 	Bytes int64 `json:"bytes"`
@@ -38,7 +38,7 @@ func newStock() stock {
 	}
 }
 
-// recordJob is record for a job. paths are those of the files that were sent with it.
+// recordJob counts the outcome for a job, and notes what has become of its files, which have the given paths.
 func (m *mover) recordJob(id string, o userapi.ImportOutcome, paths []string) {
 	m.record(&m.Jobs, "job", id, o)
 	switch o.Outcome {
@@ -61,7 +61,7 @@ func (m *mover) leaveOutJob(id string, reason error) {
 // takeStock counts what OPUS has stored, and reports what has not arrived.
 func (m *mover) takeStock(ctx context.Context) error {
 	m.Progress("counting the files of OPUS")
-	exists, absent := map[string]bool{}, map[string]bool{} // absent: here
+	exists, notImported := map[string]bool{}, map[string]bool{}
 	err := m.From.EachStored(ctx, func(at string, size int64, err error) {
 		m.Stored.Files++
 		m.Stored.Bytes += size
@@ -76,7 +76,7 @@ func (m *mover) takeStock(ctx context.Context) error {
 		case err != nil:
 			m.leaveOutFiles([]string{at}, fmt.Sprint("cannot be read: ", err))
 		default:
-			absent[at] = true
+			notImported[at] = true
 		}
 	})
 	if err != nil {
@@ -91,12 +91,12 @@ func (m *mover) takeStock(ctx context.Context) error {
 	err = m.From.EachEntity(ctx, func(e installation.Entity, isLoose bool) {
 		folder := path.Dir(e.Path) // it can be a symbolic link
 		switch {
-		case absent[e.Path]:
+		case notImported[e.Path]:
 			linked = append(linked, e.Path)
-			delete(absent, e.Path)
-		case absent[folder]:
+			delete(notImported, e.Path)
+		case notImported[folder]:
 			linked = append(linked, folder)
-			delete(absent, folder)
+			delete(notImported, folder)
 		case isLoose && !exists[e.Path]:
 			loose = append(loose, e.ID)
 		case !exists[e.Path]:
@@ -107,10 +107,10 @@ func (m *mover) takeStock(ctx context.Context) error {
 		return err
 	}
 
-	m.leaveOutFiles(linked, "OPUS has a link to this, but no imported job has it. Make it a regular file of a job, or "+
-		"move it away")
-	m.Stored.Unused, m.Stored.Gone = len(absent), len(gone)
-	m.noteFiles(slices.Sorted(maps.Keys(absent)), "not imported, because it belongs to no job and OPUS has no link to it")
+	m.leaveOutFiles(linked, "OPUS has a link to this, but no imported job has it. Replace a symbolic link by its "+
+		"file; move away a file whose job is not in the database")
+	m.Stored.Unused, m.Stored.Gone = len(notImported), len(gone)
+	m.noteFiles(slices.Sorted(maps.Keys(notImported)), "not imported, because it belongs to no job and OPUS has no link to it")
 	m.noteFiles(loose, "not imported, because no job has this file, and it is not in results or uploads")
 	m.noteFiles(gone, "OPUS no longer has this file, so only its provenance is imported")
 	if history, err := m.From.List("jdl/history"); err == nil && len(history) > 0 {

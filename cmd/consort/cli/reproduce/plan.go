@@ -313,6 +313,9 @@ func (r *Run) obstacle(j *userapi.JobRecord) string {
 		} else if in.Sweep == "" && len(in.From) > 0 && r.willRun[in.From[0].Job] {
 			continue
 		}
+		if in.SHA256 == "" && in.URL == "" {
+			return "the crate does not know a file of the job's input " + in.Name
+		}
 		if r.codes[j.Code].absent.mayLackMembers(&in) {
 			continue
 		}

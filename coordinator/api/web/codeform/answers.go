@@ -210,7 +210,7 @@ func (f *codeForm) addEarlierValues(form *request.Form) (problems []definition.P
 	}
 	for _, name := range f.earlier.IncompleteInputs() {
 		if inputs[name] {
-			const why = "lacks a file that was deleted before the earlier job was imported; choose the files again"
+			const why = "the earlier job was imported without one of these files; choose the files again"
 			problems = append(problems, definition.Problem{Name: name, Why: why})
 		}
 	}

@@ -35,6 +35,16 @@ func entityOf(row []string) Entity {
 	return e
 }
 
+// Entity returns the entity with an id. It is empty if there is none.
+func (in *Installation) Entity(ctx context.Context, id string) (e Entity, err error) {
+	err = in.db.each(ctx, "SELECT "+entityColumns+" FROM entities AS e WHERE entity_id = ?", []any{id},
+		func(row []string) error {
+			e = entityOf(row)
+			return nil
+		})
+	return e, err
+}
+
 // pathIn returns the path of a file below the installation. OPUS stores absolute folders, maybe of another machine.
 func pathIn(folder, name string) string {
 	above, last := path.Split(strings.TrimRight(folder, "/"))

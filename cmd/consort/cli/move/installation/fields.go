@@ -23,8 +23,9 @@ type use struct {
 	entity Entity
 }
 
-// Fields returns the fields of a job, in the order in which OPUS stored them. If the provenance of a job that has started
-// names further files, these follow as fields without text.
+// Fields returns the fields of a job, in the order in which OPUS stored them. Their texts say which files the job got:
+// the table used is not changed when a user gives an input of a draft again. If a job that has started has used files in
+// a role without a field, these follow as fields without text.
 func (in *Installation) Fields(ctx context.Context, j *Job) (all []Field, err error) {
 	uses, err := in.uses(ctx, j)
 	if err != nil {
@@ -45,17 +46,15 @@ func (in *Installation) Fields(ctx context.Context, j *Job) (all []Field, err er
 		return nil, err
 	}
 
-	isNamed := map[string]bool{}
+	hasField := map[string]bool{}
 	for i := range all {
 		if all[i].Files, err = in.filesOf(ctx, j, all[i], entities[i], uses); err != nil {
 			return nil, err
 		}
-		for _, f := range all[i].Files {
-			isNamed[f.Entity.ID] = true
-		}
+		hasField[all[i].Name] = true
 	}
 	for _, u := range uses {
-		if !isNamed[u.entity.ID] && j.Phase != "PENDING" {
+		if !hasField[u.role] && j.Phase != "PENDING" {
 			all = append(all, Field{Name: u.role, Files: []File{fileOf(u.role, u.entity)}})
 		}
 	}
@@ -96,18 +95,19 @@ func (in *Installation) filesOf(ctx context.Context, j *Job, f Field, e Entity, 
 		if !isStored(file.Path) {
 			file.Path = cmp.Or(e.Path, file.Path)
 		}
+		if JobOf(file.Path) != j.ID && e.Path != "" && e.Path != file.Path { // the text was changed later
+			file.Entity = Entity{}
+		}
 		return []File{file}, nil
 	}
+	if e.ID == "" && j.Phase != "PENDING" && !slices.ContainsFunc(uses, isUsedIn(f.Text)) {
+		return nil, nil // an identifier that only the script understands
+	}
+	return in.filesByIDs(ctx, j, f, uses)
+}
 
-	listed, err := in.filesByIDs(ctx, j, f, uses)
-	if listed != nil || err != nil {
-		return listed, err
-	}
-	// A draft runs with its text. That can have been changed since the entity was stored.
-	if isStored(e.Path) && j.Phase != "PENDING" {
-		return []File{file}, nil
-	}
-	return nil, nil
+func isUsedIn(text string) func(use) bool {
+	return func(u use) bool { return slices.Contains(strings.Fields(text), u.entity.ID) }
 }
 
 // filesByIDs returns the files of a field whose text is a list of ids, as OPUS 1.0.1 stores an input with several files.
@@ -115,19 +115,41 @@ func (in *Installation) filesOf(ctx context.Context, j *Job, f Field, e Entity, 
 func (in *Installation) filesByIDs(ctx context.Context, j *Job, f Field, uses []use) (files []File, err error) {
 	for id := range strings.FieldsSeq(f.Text) {
 		var e Entity
-		if i := slices.IndexFunc(uses, func(u use) bool { return u.entity.ID == id }); i >= 0 {
+		if i := slices.IndexFunc(uses, isUsedIn(id)); i >= 0 {
 			e = uses[i].entity
-		} else if j.Phase == "PENDING" { // a change of the list leaves the table used as it is
-			err = in.db.each(ctx, "SELECT "+entityColumns+" FROM entities AS e WHERE entity_id = ?", []any{id},
-				func(row []string) error {
-					e = entityOf(row)
-					return nil
-				})
-		}
-		if e.ID == "" || err != nil {
+		} else if e, err = in.Entity(ctx, id); e.ID == "" || err != nil {
 			return nil, err
 		}
-		files = append(files, fileOf(f.Name, e))
+		files = append(files, in.withOwnCopy(j, fileOf(f.Name, e)))
 	}
 	return files, nil
+}
+
+// withOwnCopy gives a file of an earlier job the path of its copy, if the user has uploaded it again as ID_NAME.
+func (in *Installation) withOwnCopy(j *Job, f File) File {
+	if JobOf(f.Path) == j.ID {
+		return f
+	}
+	folder := "uploads/" + j.ID
+	names, _ := in.List(folder) // Spares reports the error
+	if i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, f.Entity.ID+"_") }); i >= 0 {
+		f.Path = folder + "/" + names[i]
+	}
+	return f
+}
+
+// Spares returns the files among the uploads of a job that are not among its inputs, such as one that was replaced.
+func (in *Installation) Spares(ctx context.Context, j *Job, inputs []File) (spares []File, err error) {
+	unlisted, err := in.unlisted("uploads/"+j.ID, inputs)
+	if len(unlisted) == 0 || err != nil {
+		return nil, err
+	}
+	uses, err := in.uses(ctx, j)
+	for _, f := range unlisted {
+		if i := slices.IndexFunc(uses, func(u use) bool { return u.entity.Path == f.Path }); i >= 0 {
+			f = fileOf("", uses[i].entity)
+		}
+		spares = append(spares, f)
+	}
+	return spares, err
 }

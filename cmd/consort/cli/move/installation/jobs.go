@@ -89,3 +89,16 @@ func (in *Installation) HasDeletedFilesOf(ctx context.Context, id string) (bool,
 	})
 	return deleted, err
 }
+
+// IsHiddenFrom reports whether OPUS refuses the file at a path to the owner of a job. OPUS 1.0 lets every job use it.
+func (in *Installation) IsHiddenFrom(ctx context.Context, j *Job, name string) (hidden bool, err error) {
+	holder := JobOf(name)
+	if !in.Settings.CheckOwner || holder == j.ID {
+		return false, nil
+	}
+	err = in.db.each(ctx, "SELECT owner, owner_token FROM jobs WHERE jobid = ?", []any{holder}, func(row []string) error {
+		hidden = Login{row[0], row[1]} != j.Owner
+		return nil
+	})
+	return hidden, err
+}

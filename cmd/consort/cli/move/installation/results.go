@@ -54,13 +54,12 @@ func (in *Installation) Results(ctx context.Context, j *Job) (all []File, err er
 	if err != nil {
 		return nil, err
 	}
-	unlisted, err := in.unlistedResults(j, all)
+	unlisted, err := in.unlisted("results/"+j.ID, all)
 	return append(all, unlisted...), err
 }
 
-// unlistedResults returns the files among the results of a job that the database does not know. They have no Name.
-func (in *Installation) unlistedResults(j *Job, listed []File) (found []File, err error) {
-	folder := "results/" + j.ID
+// unlisted returns the files in a folder that are not in a list. They have no Name.
+func (in *Installation) unlisted(folder string, listed []File) (found []File, err error) {
 	names, err := in.List(folder)
 	if IsMissing(err) {
 		return nil, nil
