@@ -91,6 +91,8 @@ func (o *observatory) oldAnswers(questions []string) answers {
 		if refusal.MatchString(all[question]) && !strings.HasPrefix(question, mayFail) {
 			o.Errorf("the release refuses %s, so the question compares nothing: %s", question, all[question])
 		}
+		// The releases gave this column of PROV-VOTABLE a UCD that is not valid.
+		all[question] = strings.ReplaceAll(all[question], `ucd="meta.table"`, `ucd="meta.id;meta.table"`)
 		if o.release.Version() == "a8c13768" {
 			all[question] = withoutCoordinatorVersion(all[question])
 		}
