@@ -150,6 +150,6 @@ func TestCutoutWithPyvo(t *testing.T) {
 		t.Errorf("got %q, want that all is well", out)
 	}
 	if out := runPython(t, "testdata/soda_allsky.py", textAfter("cutout/cutout.py")); out != "all is well\n" {
-		t.Errorf("a map of the whole sky: got %q, want that all is well", out)
+		t.Errorf("unusual images: got %q, want that all is well", out)
 	}
 }
