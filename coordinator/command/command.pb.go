@@ -3552,7 +3552,7 @@ type Input struct {
 	FormerUrl     string                 `protobuf:"bytes,212,opt,name=former_url,json=formerUrl,proto3" json:"former_url,omitempty"`        // from which it has fetched the file
 	KeyPortal     string                 `protobuf:"bytes,720,opt,name=key_portal,json=keyPortal,proto3" json:"key_portal,omitempty"`        // origin of the portal that gave the key in url
 	Gone          bool                   `protobuf:"varint,1160,opt,name=gone,proto3" json:"gone,omitempty"`                                 // an imported job has only the provenance of the file, and no sha256
-	FormerMaker   string                 `protobuf:"bytes,1161,opt,name=former_maker,json=formerMaker,proto3" json:"former_maker,omitempty"` // the former id of the job that made the file; not stored
+	FormerMaker   string                 `protobuf:"bytes,1161,opt,name=former_maker,json=formerMaker,proto3" json:"former_maker,omitempty"` // former id of the job that made or uploaded the file, until that is found
 	Withheld      bool                   `protobuf:"varint,1162,opt,name=withheld,proto3" json:"withheld,omitempty"`                         // it stays gone if another job has the file; not stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -164,7 +164,12 @@ func lacksInput(v *state.View, j *state.Job, held, given *command.Input) bool {
 		return true
 	}
 	maker, err := v.JobOrDeleted(former.Job)
-	return err == nil && !maker.Deleted && maker.Id != j.Id
+	if err != nil || maker.Deleted || maker.Id == j.Id {
+		return false
+	}
+	first, holder, err := v.FormerFile(held.FormerId)
+	isSameUpload := err == nil && holder.Id != j.Id && first.Source == command.Input_UPLOAD && first.Upload == held.Upload
+	return !isSameUpload
 }
 
 // hasBundle reports whether bundleInputs has put inputs of the job into a folder. Its inputs then stay as they are.

@@ -51,7 +51,10 @@ func (t *tx) addFormerFile(f *FormerFile) {
 			return
 		}
 	} else if other, _ := t.visibleFormerFile(id); other != nil {
-		return
+		isBorrowed := other.File.FormerMaker != "" && f.File.FormerMaker == ""
+		if !isBorrowed { // a job that has only used the file gives way to the job whose file it is
+			return
+		}
 	}
 	t.put(keyFormerFile(id), f)
 }
@@ -119,12 +122,16 @@ func (t *tx) findFormerInputs(job string, given []*command.Input) (inputs []*com
 		}
 		t.indexResultOfMaker(job, in)
 		first, maker := t.visibleFormerFile(in.FormerId)
-		if first.GetJob() == job {
+		isOwnFile := in.FormerMaker == "" && in.Sha256 != ""
+		if first.GetJob() == job || isOwnFile && first.GetFile().GetFormerMaker() != "" {
 			first = nil
 		}
 		in = proto.CloneOf(in)
 		isWithheld := in.Withheld
-		in.FormerMaker, in.Withheld = "", false
+		in.Withheld = false
+		if first != nil && first.File.FormerMaker == "" {
+			in.FormerMaker = ""
+		}
 
 		switch {
 		case first != nil && (first.File.Gone || isWithheld || in.Gone && !isListed(maker)):

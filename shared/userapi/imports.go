@@ -77,7 +77,7 @@ type ImportedFile struct {
 	URL        string `json:"url,omitempty"` // from which an input was fetched
 	// OtherFormerIDs are further ids of the same input or result. Only an ended job keeps them, and at most 200.
 	OtherFormerIDs []string `json:"otherFormerIds,omitempty"`
-	// FormerMaker is the former id of the job that made an input.
+	// FormerMaker is the former id of the other job that made an input, or to which it was uploaded.
 	FormerMaker string `json:"formerMaker,omitempty"`
 	// Gone says that the other system has deleted an input or a result. It has no SHA256, but stays in the provenance.
 	Gone bool `json:"gone,omitempty"`

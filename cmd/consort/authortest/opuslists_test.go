@@ -348,3 +348,34 @@ func TestOpusImportWithholdsFilesOfOthers(t *testing.T) {
 	w.operator.ok("job share", jobs["east"].ID, "--group", "users")
 	w.post(http.StatusSeeOther, opustest.Ben, "/uws/stack", "PHASE", "RUN")
 }
+
+// TestOpusImportOfDraftsWithLaterFiles has drafts that were given the files of jobs which were created after them.
+func TestOpusImportOfDraftsWithLaterFiles(t *testing.T) {
+	w := newListWorld(t)
+	w.change(func(in *opustest.Installation) {
+		for _, j := range []opustest.Job{
+			{ID: "b00010", Label: "waits", Phase: "PENDING", Owner: opustest.Ann},
+			{ID: "b00011", Label: "of-ben", Phase: "PENDING", Owner: opustest.Ben},
+			{ID: "b00012", Label: "ran", Phase: "COMPLETED", Owner: opustest.Ann},
+			{ID: "b00013", Label: "by-path", Phase: "COMPLETED", Owner: opustest.Ann},
+		} {
+			j.Code, j.Created = opustest.Stack, time.Unix(1.6e9, 0)
+			j.Inputs = []opustest.File{{Entity: "first-" + j.ID, Role: "frames", Name: "first.txt", Text: j.ID}}
+			in.AddJobWithList(j)
+		}
+		in.Exec("UPDATE job_parameters SET value = 'f00002 a00001' WHERE jobid >= 'b00010' AND name = 'frames'")
+		in.Exec(`UPDATE job_parameters SET value = 'file:///var/opt/opus/results/b00001/frame.txt', entity_id = 'first-b00013'
+			WHERE jobid = 'b00013' AND name = 'frames'`)
+	})
+	w.runImport(0)
+	w.wantLineage("b00012", "back", "ran", "west")
+	w.wantLineage("b00013", "back", "by-path", "east")
+	if again := w.runImport(0); again.Jobs != (move.Counts{Kept: 13}) {
+		t.Errorf("a second run: %+v; want that it keeps all jobs", again.Jobs)
+	}
+	for _, label := range []string{"waits", "of-ben", "ran"} {
+		w.operator.ok("job delete --yes", w.jobs()[label].ID)
+	}
+	w.wantText("/store?ID=f00002", "west")
+	w.wantText("/store?ID=a00001", "b.txt")
+}

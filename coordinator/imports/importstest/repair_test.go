@@ -86,3 +86,18 @@ func TestGoneInputOfSharedJobStaysHidden(t *testing.T) {
 		}
 	}
 }
+
+// TestLinkLeadsToTheJobWhoseFileItIs imports the jobs in the wrong order, as happens if one was left out at first.
+func TestLinkLeadsToTheJobWhoseFileItIs(t *testing.T) {
+	w := newWorld(t)
+	user, maker := job("user", "PENDING"), job("maker", "COMPLETED")
+	user.Owner = "bob"
+	for _, id := range []string{"result", "upload"} {
+		user.Inputs = append(user.Inputs, userapi.ImportedFile{Name: "data", FormerID: id, FormerMaker: "maker", Withheld: true})
+	}
+	maker.Inputs = []userapi.ImportedFile{w.file("data", "in.txt", "upload", "in")}
+	maker.Results = []userapi.ImportedFile{w.file("answer", "a.txt", "result", "out")}
+	w.importJobs("added added", user, maker)
+	w.wantText("/opus/store?ID=upload", "in")
+	w.wantText("/opus/store?ID=result", "out")
+}

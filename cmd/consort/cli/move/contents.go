@@ -26,7 +26,8 @@ type located struct {
 	at       string
 	missing  error // why it is not there; nil if it is
 	otherIDs []string
-	withheld bool // it is a file of another user
+	maker    string // the other job that has made it, or to which it was uploaded
+	withheld bool   // it is a file of another user
 }
 
 // logFiles has the names of logs on the server, and those of their files.
@@ -53,6 +54,9 @@ func findContents(ctx context.Context, from *installation.Installation, j *insta
 		return nil, err
 	}
 	for i, f := range c.inputs {
+		if c.inputs[i].maker, err = from.MakerOf(ctx, j, f.Entity); err != nil {
+			return nil, err
+		}
 		if c.inputs[i].withheld, err = from.IsHiddenFrom(ctx, j, f.at); err != nil {
 			return nil, err
 		}
@@ -120,7 +124,7 @@ func (f located) outline() userapi.ImportedFile {
 
 func (f located) outlineOfInput() userapi.ImportedFile {
 	file := f.outline()
-	file.FileName, file.FormerMaker = cmp.Or(file.FileName, f.Entity.ID), f.Entity.Job
+	file.FileName, file.FormerMaker = cmp.Or(file.FileName, f.Entity.ID), f.maker
 	return file
 }
 

@@ -23,7 +23,7 @@ var oldHashes = map[string]func() hash.Hash{
 // readFile completes the outline of an input or a result, and adds its content to the files that are sent.
 func (r *jobReader) readFile(ctx context.Context, f located, file userapi.ImportedFile) (userapi.ImportedFile, error) {
 	if f.withheld {
-		r.note("the input %s is imported without its file %s, which belongs to another user", f.Name, f.Entity.ID)
+		r.note("the input %s is imported without its file %s, which belongs to another user", f.Name, f.Path)
 		return file, nil
 	}
 	if f.missing != nil {

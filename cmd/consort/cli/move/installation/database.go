@@ -175,25 +175,6 @@ func (db *database) prepare(ctx context.Context) error {
 	return db.order(ctx)
 }
 
-// order puts each job after the jobs whose results it used. The times alone do not, when summer time ends. The passes
-// are limited because damaged rows can form a circle.
-func (db *database) order(ctx context.Context) error {
-	for range 20 {
-		result, err := db.ExecContext(ctx, `UPDATE jobs SET consort_place = late.place || '+' FROM (
-			SELECT used.jobid AS id, max(maker.consort_place) AS place FROM used
-			JOIN entities USING (entity_id) JOIN jobs AS maker ON maker.jobid = entities.jobid
-			WHERE maker.jobid != used.jobid GROUP BY used.jobid) AS late
-			WHERE jobid = late.id AND consort_place <= late.place`)
-		if err != nil {
-			return fmt.Errorf("sort the jobs: %w", err)
-		}
-		if n, err := result.RowsAffected(); n == 0 || err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // each calls use with each row of a query. NULL is an empty text.
 func (db *database) each(ctx context.Context, query string, args []any, use func(row []string) error) error {
 	rows, err := db.QueryContext(ctx, query, args...)

@@ -1,6 +1,7 @@
 package installation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -43,6 +44,31 @@ func (in *Installation) Entity(ctx context.Context, id string) (e Entity, err er
 			return nil
 		})
 	return e, err
+}
+
+// entityAt returns the entity of the result at a path. It is empty if there is none.
+func (in *Installation) entityAt(ctx context.Context, name string) (found Entity, err error) {
+	err = in.db.each(ctx, "SELECT "+entityColumns+" FROM entities AS e WHERE jobid = ? AND file_name = ?",
+		[]any{JobOf(name), path.Base(name)}, func(row []string) error {
+			if e := entityOf(row); e.Path == name {
+				found = e
+			}
+			return nil
+		})
+	return found, err
+}
+
+// MakerOf returns the job that has made an entity, or to which it was uploaded. It is empty if that is j, or is deleted.
+func (in *Installation) MakerOf(ctx context.Context, j *Job, e Entity) (string, error) {
+	maker := cmp.Or(e.Job, JobOf(e.Path))
+	if maker == "" || maker == j.ID {
+		return "", nil
+	}
+	exists, err := in.HasJob(ctx, maker)
+	if !exists {
+		return "", err
+	}
+	return maker, nil
 }
 
 // pathIn returns the path of a file below the installation. OPUS stores absolute folders, maybe of another machine.

@@ -1,11 +1,12 @@
 package installation
 
 import (
-	"cmp"
 	"context"
 	"path"
 	"slices"
 	"strings"
+
+	"consort/shared/opus"
 )
 
 // Field is a value that was sent with a job, or a default.
@@ -79,31 +80,35 @@ func fileOf(name string, e Entity) File {
 
 // filesOf returns the files for which the text of a field stands. e is the entity that its row names.
 func (in *Installation) filesOf(ctx context.Context, j *Job, f Field, e Entity, uses []use) ([]File, error) {
+	takesOneFile := e.ID != ""
 	if i := slices.IndexFunc(uses, func(u use) bool { return u.role == f.Name }); e.ID == "" && i >= 0 {
 		e = uses[i].entity
 	}
-	if !f.ByReference && e.ID == "" {
+	name, isFile := strings.CutPrefix(f.Text, "file://")
+	switch {
+	case !f.ByReference && e.ID == "":
 		return nil, nil
-	}
-
-	file := fileOf(f.Name, e)
-	if name, isFile := strings.CutPrefix(f.Text, "file://"); isFile {
-		file.Path = "uploads/" + j.ID + "/" + name // up to OPUS 0.5
-		if folder, base := path.Split(name); folder != "" {
-			file.Path = pathIn(folder, base)
-		}
-		if !isStored(file.Path) {
-			file.Path = cmp.Or(e.Path, file.Path)
-		}
-		if JobOf(file.Path) != j.ID && e.Path != "" && e.Path != file.Path { // the text was changed later
-			file.Entity = Entity{}
-		}
-		return []File{file}, nil
-	}
-	if e.ID == "" && j.Phase != "PENDING" && !slices.ContainsFunc(uses, isUsedIn(f.Text)) {
-		return nil, nil // an identifier that only the script understands
+	case isFile:
+		file, err := in.fileAt(ctx, j, fileOf(f.Name, e), name)
+		return []File{file}, err
+	case j.Phase == "PENDING":
+	case takesOneFile, e.ID == "" && !slices.ContainsFunc(uses, isUsedIn(f.Text)):
+		return nil, nil // the script has got the text
 	}
 	return in.filesByIDs(ctx, j, f, uses)
+}
+
+// fileAt gives a file the path that follows "file://". Its entity stays only if that can be the same file.
+func (in *Installation) fileAt(ctx context.Context, j *Job, f File, name string) (_ File, err error) {
+	f.Path = "uploads/" + j.ID + "/" + name // up to OPUS 0.5
+	if folder, base := path.Split(name); folder != "" {
+		f.Path = pathIn(folder, base)
+	}
+	isOwnCopy := strings.HasPrefix(f.Path, "uploads/"+j.ID+"/")
+	if !isOwnCopy && f.Entity.Path != "" && f.Entity.Path != f.Path { // the text was changed later
+		f.Entity, err = in.entityAt(ctx, f.Path)
+	}
+	return f, err
 }
 
 func isUsedIn(text string) func(use) bool {
@@ -113,7 +118,7 @@ func isUsedIn(text string) func(use) bool {
 // filesByIDs returns the files of a field whose text is a list of ids, as OPUS 1.0.1 stores an input with several files.
 // It is nil for any other text.
 func (in *Installation) filesByIDs(ctx context.Context, j *Job, f Field, uses []use) (files []File, err error) {
-	for id := range strings.FieldsSeq(f.Text) {
+	for _, id := range opus.SplitList(f.Text) {
 		var e Entity
 		if i := slices.IndexFunc(uses, isUsedIn(id)); i >= 0 {
 			e = uses[i].entity
