@@ -41,6 +41,10 @@ type Config struct {
 	Token string
 	// User and Password are sent instead of a token.
 	User, Password string
+	// IsOwn means that the server is a program of the caller's account on this machine, such as consort dev. If Linux
+	// says otherwise, calls fail with ErrOtherAccount. With credentials, a service of the machine is accepted too.
+	// It has no effect with an HTTPClient.
+	IsOwn bool
 	// HTTPClient sends the requests; its CheckRedirect is replaced. Nil: a client with the proxies of the environment.
 	HTTPClient *http.Client
 	// RootCAs are the trusted certificate authorities if HTTPClient is nil. Nil: those of the system.
@@ -107,7 +111,11 @@ func New(cfg Config) (*Client, error) {
 	if c.retryFor == 0 {
 		c.retryFor = defaultRetryFor
 	}
-	httpClient := http.Client{Transport: newTransport(cfg.RootCAs)}
+	transport := newTransport(cfg.RootCAs)
+	if cfg.IsOwn {
+		transport.DialContext = dialOwn(transport.DialContext, server, cfg.Token+cfg.User != "")
+	}
+	httpClient := http.Client{Transport: transport}
 	if cfg.HTTPClient != nil {
 		httpClient = *cfg.HTTPClient
 	}

@@ -46,7 +46,9 @@ func (u *Unreachable) Error() string {
 }
 
 // IsUntrusted reports whether the TLS check of the server has failed.
-func (u *Unreachable) IsUntrusted() bool { return untrusted(u.Err) }
+func (u *Unreachable) IsUntrusted() bool {
+	return untrusted(u.Err) && !errors.Is(u.Err, ErrOtherAccount)
+}
 
 // Unwrap returns the cause.
 func (u *Unreachable) Unwrap() error { return u.Err }
@@ -67,14 +69,14 @@ func networkError(ctx context.Context, server string, err error) error {
 	return &Unreachable{Server: server, Err: err}
 }
 
-// untrusted reports whether err is a failed TLS check of the server.
+// untrusted reports whether err is a failed check of the server: by TLS, or of its account.
 func untrusted(err error) bool {
 	var (
 		verify *tls.CertificateVerificationError
 		record tls.RecordHeaderError
 		host   x509.HostnameError
 	)
-	return errors.As(err, &verify) || errors.As(err, &record) || errors.As(err, &host)
+	return errors.As(err, &verify) || errors.As(err, &record) || errors.As(err, &host) || errors.Is(err, ErrOtherAccount)
 }
 
 // neverSent reports whether a request has not left this machine, so that it is safe to repeat.
@@ -83,7 +85,7 @@ func neverSent(err error) bool {
 		return true
 	}
 	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial"
+	return errors.As(err, &op) && op.Op == "dial" || errors.Is(err, ErrOtherAccount)
 }
 
 // IsTemporary reports whether an error is temporary: the server is busy or does not answer.

@@ -190,6 +190,7 @@ func (a *App) clientFor(cfg userapi.Config) (c *userapi.Client, err error) {
 	if cfg.Token, err = a.accessToken(cfg.Server); err != nil {
 		return nil, err
 	}
+	cfg.IsOwn = a.isOwnServer(cfg.Server)
 	return a.newClient(cfg)
 }
 
@@ -226,6 +227,17 @@ func (a *App) serverURL() (string, error) {
 		return "", err
 	}
 	return cmp.Or(l.Current, DefaultServer), nil
+}
+
+// isOwnServer reports whether a server must be a program of the user's account: it was one at the login, or the user
+// has named no server.
+func (a *App) isOwnServer(server string) bool {
+	isNamed := cmp.Or(a.server, a.Getenv(envServer)) != ""
+	l, err := a.readLogins()
+	if err != nil { // a command that needs the file reports it
+		return !isNamed
+	}
+	return l.Servers[withoutSlash(server)].IsOwn || !isNamed && l.Current == ""
 }
 
 // accessToken returns the token that the flags, the environment or the login at a server give; "" for anonymous calls.

@@ -507,3 +507,14 @@ func TestTexts(t *testing.T) {
 		t.Errorf("%q, %v", out.String(), err)
 	}
 }
+
+// TestDefaultServerMustBeOwn: the default address is checked, unless the user has named it.
+func TestDefaultServerMustBeOwn(t *testing.T) {
+	for named, want := range map[string]bool{"": true, DefaultServer: false} {
+		env := map[string]string{"XDG_CONFIG_HOME": t.TempDir(), envServer: named}
+		app := &App{Getenv: func(name string) string { return env[name] }}
+		if got := app.isOwnServer(DefaultServer); got != want {
+			t.Errorf("with %s=%q, the server must be the user's own: %t, want %t", envServer, named, got, want)
+		}
+	}
+}

@@ -174,6 +174,9 @@ func connectionAdvice(u *userapi.Unreachable, s system) string {
 	case u.IsUntrusted():
 		return "Check the server's name. If the server uses a private certificate authority, get its PEM file and run: " +
 			"consort login " + s.quote(u.Server) + " --ca FILE"
+	case errors.Is(u, userapi.ErrOtherAccount):
+		return `Nothing was sent. Log in to your server with "consort login URL", or start your "consort dev" again. ` +
+			"To use this server all the same, run: consort login " + s.quote(u.Server)
 	case errno.IsRefused(u) && u.Server == DefaultServer:
 		return noServerAdvice(s)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -26,6 +27,7 @@ type loginFlags struct {
 	password    bool
 	user, scope string
 	days        int
+	isOwn       bool // see userapi.Config.IsOwn
 }
 
 func (a *App) loginCommand() *cobra.Command {
@@ -81,6 +83,9 @@ func (a *App) login(ctx context.Context, f loginFlags) error {
 		return nil
 	}
 
+	isNamed := cmp.Or(a.server, a.Getenv(envServer)) != ""
+	f.isOwn = !isNamed && a.isOwnServer(server) // naming the server is the way to accept one of another account
+
 	log := a.loginInBrowser
 	if f.password {
 		log = a.loginByPassword
@@ -90,6 +95,7 @@ func (a *App) login(ctx context.Context, f loginFlags) error {
 		return err
 	}
 
+	result.IsOwn = userapi.IsOwnServer(ctx, server)
 	err = a.changeLogins(func(l *logins) {
 		l.Current = withoutSlash(server)
 		l.Servers[l.Current] = *result
@@ -119,7 +125,7 @@ func machineName() string {
 func (a *App) loginInBrowser(ctx context.Context, server string, f loginFlags) (*login, error) {
 	token := rand.Text()
 	sum := sha256.Sum256([]byte(token))
-	c, err := a.newClient(userapi.Config{Server: server, AcceptsOlderServer: true})
+	c, err := a.newClient(userapi.Config{Server: server, IsOwn: f.isOwn, AcceptsOlderServer: true})
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +200,9 @@ func (a *App) loginByPassword(ctx context.Context, server string, f loginFlags) 
 	if err != nil {
 		return nil, err
 	}
-	c, err := a.newClient(userapi.Config{Server: server, User: f.user, Password: password, AcceptsOlderServer: true})
+	c, err := a.newClient(userapi.Config{
+		Server: server, User: f.user, Password: password, IsOwn: f.isOwn, AcceptsOlderServer: true,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +271,9 @@ func (a *App) revoke(ctx context.Context, server, token string) error {
 	if token == "" {
 		return nil
 	}
-	c, err := a.newClient(userapi.Config{Server: server, Token: token, AcceptsOlderServer: true})
+	c, err := a.newClient(userapi.Config{
+		Server: server, Token: token, IsOwn: a.isOwnServer(server), AcceptsOlderServer: true,
+	})
 	if err != nil {
 		return err
 	}

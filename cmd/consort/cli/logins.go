@@ -26,6 +26,7 @@ type login struct {
 	User    string    `json:"user,omitempty"` // empty: the server needs no login
 	Token   string    `json:"token,omitempty"`
 	Expires time.Time `json:"expires,omitzero"`
+	IsOwn   bool      `json:"own,omitempty"` // see userapi.Config.IsOwn
 }
 
 // loginsFile returns the path of the file; "" if the user has no home folder.
@@ -134,7 +135,7 @@ func withoutSlash(server string) string { return strings.TrimRight(server, "/") 
 func (a *App) UseServer(server, user, token string) (undo func() error, _ error) {
 	var before string
 	err := a.changeLogins(func(l *logins) {
-		before, l.Current, l.Servers[server] = l.Current, server, login{User: user, Token: token}
+		before, l.Current, l.Servers[server] = l.Current, server, login{User: user, Token: token, IsOwn: true}
 	})
 	return func() error {
 		return a.changeLogins(func(l *logins) {

@@ -31,6 +31,7 @@ import (
 type pythonCall struct {
 	Server       string              `json:"server"`
 	Token        string              `json:"token"`       // empty: anonymous
+	IsOwn        bool                `json:"own"`         // see userapi.Config.IsOwn
 	Authorities  []string            `json:"authorities"` // PEM files, in addition to those of the system
 	RetrySeconds float64             `json:"retrySeconds"`
 	Words        []string            `json:"words"`
@@ -149,7 +150,7 @@ func setOption(flags *pflag.FlagSet, name string, values []string) error {
 
 // connection returns the server and the login of the caller. Variables and saved logins do not apply.
 func (call *pythonCall) connection() (userapi.Config, error) {
-	cfg := userapi.Config{Server: call.Server, Token: call.Token}
+	cfg := userapi.Config{Server: call.Server, Token: call.Token, IsOwn: call.IsOwn}
 	cfg.RetryFor = max(time.Millisecond, time.Duration(call.RetrySeconds*float64(time.Second)))
 
 	var authorities []byte

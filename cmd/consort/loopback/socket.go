@@ -4,15 +4,15 @@ package loopback
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"consort/shared/userapi"
 )
 
 // socket is one end of a connection. Its inode is 0 if it was not found, or if its process has closed it.
@@ -105,7 +105,7 @@ func readTables(client, server *net.TCPAddr) socket {
 	// Java also uses sockets of IPv6 for addresses of IPv4.
 	for table, form := range map[string]func(net.IP) net.IP{"tcp": net.IP.To4, "tcp6": net.IP.To16} {
 		text, _ := os.ReadFile("/proc/net/" + table) // a kernel can lack IPv6
-		ends := ": " + tableAddress(form(client.IP), client.Port) + " " + tableAddress(form(server.IP), server.Port)
+		ends := ": " + userapi.TableAddress(form(client.IP), client.Port) + " " + userapi.TableAddress(form(server.IP), server.Port)
 
 		for line := range strings.Lines(string(text)) {
 			if !strings.Contains(line, ends) {
@@ -121,13 +121,4 @@ func readTables(client, server *net.TCPAddr) socket {
 		}
 	}
 	return socket{}
-}
-
-// tableAddress writes an address as /proc/net/tcp does.
-func tableAddress(ip net.IP, port int) string {
-	var text []byte
-	for word := range slices.Chunk(ip, 4) {
-		text = fmt.Appendf(text, "%08X", binary.NativeEndian.Uint32(word))
-	}
-	return fmt.Sprintf("%s:%04X", text, port)
 }

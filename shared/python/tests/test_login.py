@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -13,6 +14,7 @@ import requests
 from conftest import MINUTES, SERVER, TOKEN
 
 import consort
+from consort import _config, _login
 
 LOGINS = Path("config/consort/logins.json")
 
@@ -85,3 +87,24 @@ def test_no_valid_token():
     with pytest.raises(consort.LoginError):
         consort.connect(SERVER, login=False)["probe"]()
     assert not LOGINS.exists()
+
+
+@pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="it needs a second account")
+def test_nothing_goes_to_the_port_of_another_account():
+    _config.save_login(SERVER, {"token": TOKEN, "own": True})
+    assert list(consort.connect())
+
+    os.seteuid(65534)
+    listener = socket.create_server(("127.0.0.1", 0))
+    os.seteuid(0)
+    server = f"http://127.0.0.1:{listener.getsockname()[1]}"
+    _config.save_login(server, {"token": TOKEN, "own": True})
+    with listener:
+        with pytest.raises(consort.Unreachable, match="does not belong to your account"):
+            consort.connect(server)
+        with listener.accept()[0] as connection:
+            assert connection.recv(1) == b""
+
+    LOGINS.unlink()
+    assert _login.find_server(None) == ("http://127.0.0.1:8080", True)
+    assert _login.find_server("http://127.0.0.1:8080") == ("http://127.0.0.1:8080", False)

@@ -38,14 +38,15 @@ def connect(
 ) -> Client:
     """Return a client for a server. Without a login, print an address, and wait until you confirm it in a browser.
 
-    server: its URL. Default: CONSORT_SERVER, or the server of `consort login`, or that of `consort dev`.
+    server: its URL. Default: CONSORT_SERVER, or the server of `consort login`, or your own `consort dev`.
     token: default: CONSORT_TOKEN, the content of CONSORT_TOKEN_FILE, or the saved login of the command line.
     login: with False, no login is started. Without a token, you are anonymous then.
     retry_for: seconds for which a request is repeated while no node answers.
     ca: the PEM file of the server's private certificate authority. It is remembered, as by `consort login --ca`.
     """
     ca_file = Path(ca).expanduser().absolute() if ca else None
-    connection = Connection(find_server(server), min(retry_for, _FIRST_RETRY_SECONDS), ca=ca_file)
+    url, is_own = find_server(server)
+    connection = Connection(url, min(retry_for, _FIRST_RETRY_SECONDS), ca=ca_file, is_own=is_own)
     log_in(connection, token, login)
     if ca_file:
         connection.remember_authority()

@@ -89,7 +89,7 @@ def saved_token(server: str) -> str:
     return str(read_logins()["servers"].get(server, {}).get("token", ""))
 
 
-def save_login(server: str, login: dict[str, str]) -> None:
+def save_login(server: str, login: dict[str, Any]) -> None:
     """Add a login. If the command line has a server, it keeps that server."""
     logins = read_logins()
     logins["servers"][server] = login

@@ -17,7 +17,7 @@ from urllib.parse import quote, urlsplit
 
 import requests
 
-from . import _authority, _config, _fork
+from . import _authority, _config, _fork, _listener
 from ._errors import ConsortError, LoginError, Refused, Unreachable, warn
 from ._nodes import NODES_HEADER, Nodes
 
@@ -62,13 +62,16 @@ _sessions_of_parents: list[requests.Session] = []  # closing one can need a lock
 class Connection:
     """The way to one server, or to the nodes of its cluster. Threads can share it. Its pickle has no token."""
 
-    def __init__(self, server: str, retry_for: float, known_as: str = "", ca: Path | None = None) -> None:
+    def __init__(
+        self, server: str, retry_for: float, known_as: str = "", ca: Path | None = None, is_own: bool = False
+    ) -> None:
         url = urlsplit(server)
         if "@" in url.netloc:
             raise ValueError(f"the URL of server {url.hostname} contains a user name or password; use a token instead")
         if url.scheme not in ("http", "https") or not url.hostname or url.query or url.fragment:
             raise ValueError(f"server {server!r} is not a URL such as https://consort.example.org")
         self.server, self.retry_for, self.token = server, retry_for, ""
+        self.is_own = is_own  # the server must be a program of this account
         self.id = known_as or uuid.uuid4().hex
         self._lacks_token = False  # it had one before it was pickled
         self._ca = ca or _authority.saved_file(server)
@@ -82,6 +85,8 @@ class Connection:
 
     def _open_session(self) -> None:
         self._session = _authority.new_session(self._authority)
+        if self.is_own:
+            self._session.mount(self.server + "/", _listener.own_adapter(self.server, lambda: bool(self.token)))
         self._session.auth = self._authorize  # a plain header would be replaced by the password in ~/.netrc
         self._session.headers.update(
             {"User-Agent": "consort-python", "Accept": "*/*, application/problem+json", NODES_HEADER: "?"}
@@ -92,12 +97,13 @@ class Connection:
         self._open_session()
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _unpickle, (self.id, self.server, self.retry_for, None if self.token or self._lacks_token else "")
+        token = None if self.token or self._lacks_token else ""
+        return _unpickle, (self.id, self.server, self.retry_for, token, self.is_own)
 
     def _reduce_with_token(self) -> tuple[Any, ...]:
         if self._lacks_token:
             return self.__reduce__()
-        return _unpickle, (self.id, self.server, self.retry_for, self.token)
+        return _unpickle, (self.id, self.server, self.retry_for, self.token, self.is_own)
 
     def share_token(self) -> None:
         """Let the objects of this server that are unpickled in this program use its token."""
@@ -242,11 +248,11 @@ class Connection:
             raise Temporary(f"cannot reach {node}: {cause}") from None
 
 
-def _unpickle(known_as: str, server: str, retry_for: float, token: str | None) -> Connection:
+def _unpickle(known_as: str, server: str, retry_for: float, token: str | None, is_own: bool = False) -> Connection:
     """Without a token, the first request looks for one: an error or a wait here would stop a pool of processes."""
     connection = _connections.get(known_as)
     if connection is None:
-        connection = Connection(server, retry_for, known_as)
+        connection = Connection(server, retry_for, known_as, is_own=is_own)
         connection._lacks_token = True
     if token is not None and connection._lacks_token:
         connection.token, connection._lacks_token = token, False

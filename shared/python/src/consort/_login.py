@@ -12,7 +12,7 @@ import time
 import webbrowser
 from datetime import datetime, timedelta, timezone
 
-from . import _config
+from . import _config, _listener
 from ._errors import LoginError, Refused, Unreachable, printable, warn
 from ._http import Connection, Json, path
 
@@ -20,9 +20,16 @@ _DAYS = 90
 _POLL_SECONDS = 2
 
 
-def find_server(server: str | None) -> str:
+def find_server(server: str | None) -> tuple[str, bool]:
+    """Return the URL, and whether it must be a program of this account: it was one at the login, or none is named."""
     server = server or os.environ.get("CONSORT_SERVER") or _config.read_logins().get("current")
-    return (server or "http://127.0.0.1:8080").strip().rstrip("/")
+    if not server:
+        return "http://127.0.0.1:8080", True
+    server = server.strip().rstrip("/")
+    try:
+        return server, bool(_config.read_logins()["servers"].get(server, {}).get("own"))
+    except (LoginError, OSError):  # it is reported if the saved token is needed
+        return server, False
 
 
 def log_in(connection: Connection, token: str | None, may_ask: bool) -> None:
@@ -57,10 +64,11 @@ def _log_in_by_browser(connection: Connection) -> None:
     connection.token = token
     user = _wait_for_user(connection, page["seconds"])
     expires = datetime.now(timezone.utc) + timedelta(days=_DAYS)
+    login: Json = {"user": user, "token": token, "expires": f"{expires:%Y-%m-%dT%H:%M:%SZ}"}
+    if _listener.is_own(connection.server):
+        login["own"] = True
     try:
-        _config.save_login(
-            connection.server, {"user": user, "token": token, "expires": f"{expires:%Y-%m-%dT%H:%M:%SZ}"}
-        )
+        _config.save_login(connection.server, login)
     except OSError as error:
         warn([f"the login cannot be saved, so it lasts only until this program ends: {error}"])
     print(printable(f"You are logged in to {connection.server} as {user}."), file=sys.stderr)

@@ -40,6 +40,7 @@ def call(connection: Connection, request: Json, directory: str, say: Callable[[s
     login = {
         "server": connection.server,
         "token": connection.current_token(),
+        "own": connection.is_own,
         "authorities": connection.authorities(),
         "retrySeconds": min(connection.retry_for, _LONGEST_RETRY),
     }
