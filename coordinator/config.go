@@ -60,6 +60,8 @@ type Config struct {
 	LocalOnly bool
 	// Owner makes guests of all anonymous callers but one person (consort dev). It may be nil.
 	Owner *api.Owner
+	// PrivateLogins lets browsers at localhost log in under a host name of their own (consort dev).
+	PrivateLogins bool
 	// Mail is the server that sends notices. Default: owners of jobs get no mails.
 	Mail     *notify.Mail
 	Webhooks notify.Webhooks

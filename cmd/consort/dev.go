@@ -180,7 +180,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 		HTTP: f.http, SFTP: f.sftp, Metrics: f.metrics, LocalOnly: true, Cluster: coordinator.ClusterConfig{Peer: f.peer},
 		Definitions: []definitions.Folder{exampleFolder()}, Version: telemetry.Version().Version, Logger: logger,
 		Auth:     auth.Config{Anonymous: true, AnonymousOperator: true, AnonymousAuthor: f.publish, OwnSite: siteName},
-		Webhooks: notify.Webhooks{Local: true},
+		Webhooks: notify.Webhooks{Local: true}, PrivateLogins: true,
 	}
 	if f.config != "" {
 		file, err := loadConfig(f.config, logger)

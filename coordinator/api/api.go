@@ -84,6 +84,8 @@ type Config struct {
 	LocalOnly bool
 	// Owner makes guests of all anonymous callers but one person (consort dev). Default: there are no guests.
 	Owner *Owner
+	// PrivateLogins keeps the cookies of logins from the other ports of localhost (consort dev); see privatehost.go.
+	PrivateLogins bool
 	// MaxConns limits the open connections. Default: 16,384, or fewer if the process lacks files or memory for them. At
 	// the limit, a new connection replaces the one that has been idle for the longest time. There is no limit for one
 	// address, because all clients of a proxy share its address.
@@ -194,6 +196,9 @@ func New(cfg Config) (*Server, error) {
 	s.app.Get("/readyz", health(cfg.Ready, cfg.Notice))
 	s.app.Get(embedScript, page.SendEmbedScript)
 	s.app.Get(page.LogoPath, page.SendLogo)
+	if cfg.PrivateLogins {
+		s.app.Use(keepHostPrivate, endCookiesWithProcess())
+	}
 	if cfg.Owner != nil {
 		s.app.Get(ownerLoginPath, cfg.Owner.logIn)
 	}

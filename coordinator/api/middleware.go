@@ -190,6 +190,9 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	if base == "" {
 		base = scheme(c) + "://" + host(c)
 	}
+	if s.cfg.PrivateLogins && isAtPrivateHost(c) {
+		base = originWith(c, "127.0.0.1")
+	}
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
 	page.SetBrand(c, &s.cfg.Brand)
@@ -312,12 +315,7 @@ func isRead(c *fiber.Ctx) bool {
 // mayBeRemote reports whether a request may come from another machine: it was sent to another name than localhost (as
 // in DNS rebinding), or through a proxy.
 func mayBeRemote(c *fiber.Ctx) bool {
-	name := host(c)
-	if i := strings.LastIndexByte(name, ':'); i >= 0 && !strings.HasSuffix(name, "]") {
-		name = name[:i]
-	}
-
-	if name = strings.ToLower(name); name != "localhost" && name != "127.0.0.1" && name != "[::1]" {
+	if !isAtSharedHost(c) && !isAtPrivateHost(c) {
 		return true
 	}
 	for key := range c.Context().Request.Header.All() {

@@ -43,8 +43,15 @@ func (o *Owner) logIn(c *fiber.Ctx) error {
 		return fmt.Errorf(`%w: this link is not valid; "consort dev" prints a new link each time it starts`, auth.ErrForbidden)
 	}
 
-	if !o.isDirect(c) { // browsers also send a cookie to other ports, where another account may listen
+	switch {
+	case o.isDirect(c): // it needs no cookie
+	case isAtPrivateHost(c):
 		page.SetCookie(c, ownerCookie, o.Token, auth.SessionLife)
+	case isAtSharedHost(c):
+		return moveToPrivateHost(c)
+	default:
+		return fmt.Errorf("%w: this link works only at localhost, for example through an ssh tunnel; for other host "+
+			"names, start the server with --token-file", auth.ErrForbidden)
 	}
 	return page.SeeOther(c, page.Root(c)+"/")
 }

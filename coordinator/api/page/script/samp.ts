@@ -43,6 +43,8 @@ async function isOffered(): Promise<boolean> {
 
 async function localPermission(): Promise<PermissionState> {
   if (["localhost", "127.0.0.1", "[::1]"].includes(location.hostname)) return "granted";
+  // A request would tell the private host name of a login at "consort dev" to whoever listens on the hub's port.
+  if (location.hostname.endsWith(".localhost")) return "prompt";
   for (const name of ["loopback-network", "local-network-access"]) {
     try {
       return (await navigator.permissions.query({ name: name as PermissionName })).state;
