@@ -28,6 +28,7 @@ import (
 // owner is a user with jobs in many phases. All texts of the jobs contain its mark.
 type owner struct {
 	name, token string
+	salt        string              // of the name of its sweep
 	jobs        []string            // ids
 	values      map[string][]string // for the parameters of routes
 	queries     []string
@@ -91,7 +92,8 @@ func (w *privacy) beginUpload(o *owner) {
 func (w *privacy) addSweep(o *owner) {
 	w.T.Helper()
 	a := w.Want(http.StatusCreated, w.sendJSON(o.token, http.MethodPost, "/api/v1/sweeps", userapi.SubmitSweep{
-		Name: o.text("sweep"), Definition: o.privateCode(), Each: []userapi.Each{{Name: "text", Text: o.text("cell")}},
+		Name: o.text("sweep") + o.salt, Definition: o.privateCode(),
+		Each: []userapi.Each{{Name: "text", Text: o.text("cell")}},
 	}))
 	var made userapi.SweepChange
 	if err := json.Unmarshal(a.Body, &made); err != nil {
@@ -102,7 +104,7 @@ func (w *privacy) addSweep(o *owner) {
 }
 
 // startPrivacy starts a privacy without jobs.
-func startPrivacy(t *testing.T) *privacy {
+func startPrivacy(t *testing.T, change ...func(*coordinator.Config)) *privacy {
 	owners := []*owner{{name: "alice", token: coordtest.Alice}, {name: "bob", token: coordtest.Bob}, {name: "anonymous"}}
 	w := &privacy{owners: owners, World: coordtest.NewWorld(t, func(c *coordinator.Config) {
 		files := fstest.MapFS{}
@@ -113,6 +115,9 @@ func startPrivacy(t *testing.T) *privacy {
 		}
 		c.Definitions = append(c.Definitions, definitions.Folder{Name: "private", FS: files})
 		c.Origins = []string{portalOrigin}
+		for _, f := range change {
+			f(c)
+		}
 	})}
 	list, err := w.RouteList()
 	if err != nil {
@@ -166,14 +171,13 @@ func (w *privacy) restrict(o *owner) {
 	w.Want(http.StatusNoContent, w.Do(coordtest.Request{Method: http.MethodPut, Path: grant, Token: coordtest.Operator}))
 }
 
-// create creates a job with an upload.
-func (w *privacy) create(o *owner, phase string) string {
-	w.T.Helper()
+// request returns the request for a job with an upload.
+func (o *owner) request(phase, reuse string) coordtest.Request {
 	var body bytes.Buffer
 	m := multipart.NewWriter(&body)
 	for name, value := range map[string]string{
 		"PHASE": phase, "RUNID": o.text("label"), "text": o.text("parameter"), "many": o.text("many"),
-		"password": o.text("password"),
+		"password": o.password(), "REUSE": reuse,
 	} {
 		if value != "" {
 			_ = m.WriteField(name, value)
@@ -182,9 +186,23 @@ func (w *privacy) create(o *owner, phase string) string {
 	part, _ := m.CreateFormFile("data", o.text("upload.dat"))
 	_, _ = io.WriteString(part, o.text("uploaded bytes"))
 	_ = m.Close()
-	a := w.Want(http.StatusSeeOther, w.Do(coordtest.Request{
+	return coordtest.Request{
 		Method: http.MethodPost, Path: "/rest/" + o.privateCode(), Token: o.token, Type: m.FormDataContentType(), Body: &body,
-	}))
+	}
+}
+
+// password returns the secret parameter. The owners of TestGuestsAreStrangers have none, because it prevents reuse.
+func (o *owner) password() string {
+	if o.salt != "" {
+		return ""
+	}
+	return o.text("password")
+}
+
+// create creates a job with an upload.
+func (w *privacy) create(o *owner, phase string) string {
+	w.T.Helper()
+	a := w.Want(http.StatusSeeOther, w.Do(o.request(phase, "")))
 	id := coordtest.JobID(a.Header.Get("Location"))
 	o.jobs = append(o.jobs, id)
 	return id

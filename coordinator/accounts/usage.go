@@ -35,6 +35,9 @@ func (s *Service) Usage(ctx context.Context, p auth.Principal, name string) (*Us
 		return nil, err
 	}
 	u := &Usage{Account: account}
+	if s.cfg.Guard.IsGuest(p) {
+		return u, nil
+	}
 	err = s.cfg.State.View(func(v *state.View) (err error) {
 		if u.Largest, err = v.LargestJobs(name, usedJobs); err != nil {
 			return err

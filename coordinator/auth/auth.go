@@ -52,7 +52,7 @@ type Principal struct {
 	// job, if the link is still valid.
 	Link string
 	// SessionEnded means that an anonymous browser has sent a session which is not valid any more. It can only read.
-	// Otherwise a form that is still open after the end of a login would create an anonymous job, which everybody can read.
+	// Otherwise a form that is still open after the end of a login would create an anonymous job, which is in no list.
 	SessionEnded bool
 	// AtFormerAddress means that the request came to an address of the system from which jobs were imported. There,
 	// everybody can read the jobs that everybody could read in that system.
@@ -114,8 +114,11 @@ func (t Token) Check() (key, problem string) {
 type Config struct {
 	// Tokens are added to the state at the start, unless it has known them before.
 	Tokens []Token
-	// Anonymous allows callers without credentials to create jobs, and to read and change anonymous jobs.
+	// Anonymous allows callers without credentials to create jobs, and to read and change the anonymous jobs whose ids
+	// they know.
 	Anonymous bool
+	// OneAnonymous takes these callers for one person, who has FindOwn. It is for tests, which then need no tokens.
+	OneAnonymous bool
 	// AnonymousOperator allows anonymous callers everything. It is only for one person's own machine (consort dev).
 	AnonymousOperator bool
 	// AnonymousAuthor lets such an operator also upload definitions, and so run any program at sites that trust authors.

@@ -54,6 +54,9 @@ const (
 	UseKeys           // Job: read the keys in its URLs, and use them in a new job. Neither operators nor portals may
 	SendResults       // Job: have its results sent that stay at their site
 	ListDefinitions   // Cluster: list those definitions for which the principal has ReadDefinition
+
+	FindOwn // Cluster: have the own jobs, sweeps and uploads in lists
+	FindJob // Job: learn of it without its id, from a list, a search, a hash or another job. ReadJob takes the id as known
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
@@ -63,11 +66,12 @@ var scopes = map[string][]Action{
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
 		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount, SendResults, ListDefinitions,
+		FindOwn, FindJob,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
 		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
-		UseKeys, SendResults, ListDefinitions,
+		UseKeys, SendResults, ListDefinitions, FindOwn, FindJob,
 	},
 }
 
@@ -132,7 +136,8 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	if a == ListDefinitions && g.hasPublicCodes() {
 		return nil
 	}
-	isPublic := a == ReadJob && o.public && p.AtFormerAddress && (!p.Anonymous || g.cfg.Anonymous)
+	isRead := a == ReadJob || a == FindJob && o.name != ""
+	isPublic := isRead && o.public && p.AtFormerAddress && (!p.Anonymous || g.cfg.Anonymous)
 	if p.Unrestricted || isPublic || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
 		return nil
 	}
@@ -204,11 +209,11 @@ func (g *Guard) isInScope(p Principal, a Action, o Object) bool {
 // user's own jobs of them. Such a token cannot share a job, because the reader's access would outlast the token.
 func isWithinCodes(codes []string, p Principal, a Action, o Object) bool {
 	switch a {
-	case ListJobs, ReadSites, ListDefinitions: // lists of jobs must apply Guard.Codes
+	case ListJobs, FindOwn, ReadSites, ListDefinitions: // lists of jobs must apply Guard.Codes
 		return true
 	case CreateJob, ReadDefinition:
 		return o.kind == clusterObject || slices.Contains(codes, o.name)
-	case ReadJob, ChangeJob, UseKeys, SendResults:
+	case ReadJob, FindJob, ChangeJob, UseKeys, SendResults:
 		return !o.gone && o.name == p.Name && slices.Contains(codes, o.code)
 	}
 	return false
@@ -241,6 +246,10 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 			p.Link = ""
 		}
 		return g.hasRight(p, ReadJob, o)
+	case FindOwn: // guests are strangers to each other, but have one owner
+		return user != nil || allowed && g.cfg.OneAnonymous && !p.Guest
+	case FindJob:
+		return g.hasRight(p, ReadJob, o) && (o.name != p.Owner() || g.hasRight(p, FindOwn, Cluster))
 	case ListAllJobs, ReadAccounts, ReadCluster:
 		return auditor
 	case ReadJob:

@@ -37,14 +37,15 @@ type Node struct {
 	t      testing.TB
 }
 
-// NewConfig returns the configuration of a coordinator with an empty data folder. Anonymous callers can create jobs.
+// NewConfig returns the configuration of a coordinator with an empty data folder. Anonymous callers can create jobs,
+// and count as one person; see WithGuests.
 func NewConfig(t testing.TB, change ...func(*coordinator.Config)) coordinator.Config {
 	dir := t.TempDir()
 	cfg := coordinator.Config{
 		Dir:  dir,
 		HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0",
 		Definitions: []definitions.Folder{{Name: "examples", FS: examples.FS}},
-		Auth: auth.Config{Anonymous: true, Tokens: []auth.Token{
+		Auth: auth.Config{Anonymous: true, OneAnonymous: true, Tokens: []auth.Token{
 			{Name: "alice", SHA256: auth.HashToken(Alice)},
 			{Name: "bob", SHA256: auth.HashToken(Bob)},
 			{Name: "operator", SHA256: auth.HashToken(Operator), Operator: true},
@@ -64,6 +65,9 @@ func NewConfig(t testing.TB, change ...func(*coordinator.Config)) coordinator.Co
 	}
 	return cfg
 }
+
+// WithGuests makes anonymous callers strangers to each other, as they are on a real server.
+func WithGuests(c *coordinator.Config) { c.Auth.OneAnonymous = false }
 
 // New starts a coordinator with NewConfig, and stops it at the end of the test.
 func New(t testing.TB, change ...func(*coordinator.Config)) *Node {

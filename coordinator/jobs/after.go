@@ -136,8 +136,12 @@ func (s *Service) findTarget(v *state.View, p auth.Principal, target string, isE
 		if err != nil {
 			return nil, err
 		}
+		right := auth.FindJob
+		if ids.ValidJob(target) {
+			right = auth.ReadJob
+		}
 		found = slices.DeleteFunc(all, func(j *state.Job) bool {
-			return j.Deleted || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil
+			return j.Deleted || s.cfg.Guard.Allow(p, right, auth.Job(j)) != nil
 		})
 	}
 	switch len(found) {

@@ -103,7 +103,10 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	}
 	var hash []byte
 	if r.Key != "" {
-		var err error
+		err := s.cfg.Guard.CheckName(p, "idempotency key", r.Key)
+		if err != nil {
+			return nil, err
+		}
 		if hash, err = s.requestHash(r); err != nil {
 			return nil, err
 		}

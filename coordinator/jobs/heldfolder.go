@@ -42,7 +42,7 @@ func (u *Uploads) TakeFolder(ctx context.Context, holder string, list filelist.L
 		return errTooManyListed
 	}
 	whole := content.File{SHA256: list.Hash(), Size: list.Size() + int64(list.TextSize())}
-	mayTakeAny := u.service.cfg.Guard.Codes(u.principal) == nil
+	mayTakeAny := u.service.cfg.Guard.FindsOwnFiles(u.principal)
 	err := u.service.view(ctx, func(v *state.View) error {
 		// Another submit of the same folder may have released the files.
 		ownsFolder, err := v.OwnsInput(u.owner, whole.Size, whole.SHA256)

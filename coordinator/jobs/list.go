@@ -84,7 +84,7 @@ func (s *Service) stateQuery(p auth.Principal, q *Query) (query state.ListQuery,
 		query.AllOwners, query.Owner, query.SharedWith = false, p.Owner(), s.cfg.Guard.ReaderNames(p)
 		return query, len(query.SharedWith) == 0, nil
 	}
-	return query, q.Owner != "" && q.Owner != query.Owner, nil
+	return query, q.Owner != "" && q.Owner != query.Owner || s.cfg.Guard.IsGuest(p), nil
 }
 
 // List calls yield for each job that p may see, newest first, until yield returns an error.

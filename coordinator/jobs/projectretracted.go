@@ -160,7 +160,7 @@ func (all *Retractions) mayKnow(r *state.Retraction) bool {
 		return false
 	}
 	maker, err := all.view.Job(id)
-	return err == nil && all.guard.Allow(all.caller, auth.ReadJob, auth.Job(maker)) == nil
+	return err == nil && all.guard.Allow(all.caller, auth.FindJob, auth.Job(maker)) == nil
 }
 
 // RetractionWarnings returns a warning for each of the first retractions, and counts the other files.

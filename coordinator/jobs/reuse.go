@@ -145,7 +145,7 @@ func (s *Service) findComputed(
 // reusable returns a job whose results p may reuse, or nil.
 func (s *Service) reusable(v *state.View, p auth.Principal, id string) (*state.Job, error) {
 	j, err := v.Job(id)
-	if err != nil || uws.Phase(j.Phase) != uws.Completed || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil {
+	if err != nil || uws.Phase(j.Phase) != uws.Completed || s.cfg.Guard.Allow(p, auth.FindJob, auth.Job(j)) != nil {
 		return nil, ignoreNotFound(err)
 	}
 	if known, err := s.mayReadInputs(v, p, j); err != nil || !known || ids.IsSiteOfOther(j.Site, p.Owner()) {

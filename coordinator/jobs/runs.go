@@ -81,8 +81,9 @@ func (s *runStats) get(definition string, now time.Time) *cachedRuns {
 func (s *Service) RunStats(p auth.Principal, definition string) RunStats {
 	stats, all := s.runsOfAll(definition)
 	readsAll := s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster) == nil
+	findsOwn := !s.cfg.Guard.IsGuest(p)
 	for _, run := range all {
-		if len(stats.Last) < maxLastRuns && (readsAll || run.owner == p.Owner()) {
+		if len(stats.Last) < maxLastRuns && (readsAll || findsOwn && run.owner == p.Owner()) {
 			stats.Last = append(stats.Last, run.Run)
 		}
 	}

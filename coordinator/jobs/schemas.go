@@ -64,7 +64,7 @@ func (s *Service) ownsInput(p auth.Principal, f *command.Input) (owns bool) {
 		owns, err = v.OwnsInput(p.Owner(), f.Size, f.Sha256)
 		return err
 	})
-	return err == nil && owns && s.cfg.Guard.Codes(p) == nil
+	return err == nil && owns && s.cfg.Guard.FindsOwnFiles(p)
 }
 
 // checkedFiles has the mistakes of the files that were checked last, because the rows of a sweep share files.

@@ -23,7 +23,7 @@ func (s *Service) UnseenProblems(ctx context.Context, p auth.Principal, limit in
 		return err
 	})
 	return slices.DeleteFunc(found, func(j *state.Job) bool {
-		return s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil
+		return s.cfg.Guard.Allow(p, auth.FindJob, auth.Job(j)) != nil
 	}), err
 }
 

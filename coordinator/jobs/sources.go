@@ -57,7 +57,7 @@ func (s *Service) MayReadSource(v *state.View, p auth.Principal, j *state.Job, s
 	if errors.Is(err, state.ErrNotFound) {
 		return false, nil
 	}
-	return err == nil && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(maker)) == nil, err
+	return err == nil && s.cfg.Guard.Allow(p, auth.FindJob, auth.Job(maker)) == nil, err
 }
 
 // hideSources returns the job as p may see it. It does not change j, which other callers can have, too.

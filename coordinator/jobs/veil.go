@@ -96,7 +96,7 @@ func (w *Veil) hides(source string) bool {
 	_ = w.view(func(v *state.View) error {
 		if ids.ValidJob(source) {
 			j, err := v.Job(source)
-			readable = err == nil && w.service.cfg.Guard.Allow(w.reader, auth.ReadJob, auth.Job(j)) == nil
+			readable = err == nil && w.service.cfg.Guard.Allow(w.reader, auth.FindJob, auth.Job(j)) == nil
 		} else {
 			sweep, err := FindSweep(v, auth.OwnerOf(w.owner), source)
 			readable = err == nil && w.service.mayReadSweep(w.reader, sweep)

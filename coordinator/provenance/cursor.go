@@ -2,6 +2,8 @@ package provenance
 
 import (
 	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
@@ -40,6 +42,35 @@ func decodeCursor(queryKey, cursor string) ([]byte, error) {
 		return nil, invalidCursorError(cursor)
 	}
 	return raw[queryHashBytes:], nil
+}
+
+// sealCursor is encodeCursor for a position in an index. It encrypts the position, which has the id of a job that the
+// caller may have no right to find.
+func (s *Service) sealCursor(queryKey string, position []byte) string {
+	if position == nil {
+		return ""
+	}
+	return encodeCursor(queryKey, s.cursorCipher().Seal(nil, nil, position, nil))
+}
+
+// openCursor returns the position of a cursor from sealCursor, or nil for the first page.
+func (s *Service) openCursor(queryKey, cursor string) ([]byte, error) {
+	sealed, err := decodeCursor(queryKey, cursor)
+	if err != nil || sealed == nil {
+		return nil, err
+	}
+	position, err := s.cursorCipher().Open([]byte{}, nil, sealed, nil)
+	if err != nil {
+		return nil, invalidCursorError(cursor)
+	}
+	return position, nil
+}
+
+func (s *Service) cursorCipher() cipher.AEAD {
+	key := sha256.Sum256(append([]byte("cursor "), s.cfg.Secret...))
+	block, _ := aes.NewCipher(key[:])              // the key has a valid size
+	aead, _ := cipher.NewGCMWithRandomNonce(block) // the block is one of AES
+	return aead
 }
 
 // position is where a page of a [traversal] begins.

@@ -51,7 +51,7 @@ func (s *Service) JobsUsing(
 			return err
 		}
 		queryKey := newQueryKey("users", t.name)
-		from, err := decodeCursor(queryKey, cursor)
+		from, err := s.openCursor(queryKey, cursor)
 		if err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (s *Service) JobsUsing(
 			page.Items = append(page.Items, *use)
 		}
 
-		page.Next = encodeCursor(queryKey, next)
+		page.Next = s.sealCursor(queryKey, next)
 		return nil
 	})
 	if err != nil {
@@ -99,7 +99,7 @@ func (s *Service) newUse(v *state.View, p auth.Principal, u state.Use) (*Use, er
 	}
 
 	n := node{jobNode, u.Job}
-	if !s.mayRead(p, job) {
+	if !s.mayFind(p, job) {
 		return &Use{Node: Node{ID: s.redactedID(p, n).String(), Kind: KindRedacted}}, nil
 	}
 	return &Use{Node: Node{ID: n.qname().String(), Kind: KindJob, Job: s.newJobInfo(p, job)}, Role: u.Role}, nil
@@ -140,7 +140,7 @@ func (s *Service) forEachJob(
 		return err
 	}
 	queryKey := newQueryKey("jobs", f)
-	position, err := decodeCursor(queryKey, cursor)
+	position, err := s.openCursor(queryKey, cursor)
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (s *Service) forEachJob(
 				break
 			}
 		}
-		*next = encodeCursor(queryKey, position)
+		*next = s.sealCursor(queryKey, position)
 		return nil
 	})
 }
@@ -264,7 +264,7 @@ func (s *Service) matchJob(
 		return nil, nil
 	}
 
-	j, err := s.readableJob(v, p, found.Job)
+	j, err := s.foundJob(v, p, found.Job)
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}

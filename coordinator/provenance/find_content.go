@@ -21,7 +21,7 @@ func (s *Service) FilesWithContent(
 ) (*Page[Node], error) {
 	sha256, _ = strings.CutPrefix(strings.ToLower(sha256), "sha256:")
 	queryKey := newQueryKey("content", sha256)
-	from, err := decodeCursor(queryKey, cursor)
+	from, err := s.openCursor(queryKey, cursor)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (s *Service) FilesWithContent(
 	if len(page.items) == 0 && from == nil {
 		return nil, fmt.Errorf("%w: no file that you may read has the SHA-256 %.64q", ErrNotFound, sha256)
 	}
-	return &Page[Node]{page.items, encodeCursor(queryKey, page.next)}, nil
+	return &Page[Node]{page.items, s.sealCursor(queryKey, page.next)}, nil
 }
 
 // IndexedWithContent returns the first files of FilesWithContent, without the slower search among projects.
@@ -72,7 +72,7 @@ func (page *contentPage) addIndexed(v *state.View) error {
 		read += len(found) + 1
 
 		for _, o := range found {
-			f, err := page.service.findIndexedFile(v, page.caller, o.Entity)
+			f, err := page.service.foundFile(v, page.caller, o.Entity)
 			if err == nil {
 				err = page.add(v, f)
 			}

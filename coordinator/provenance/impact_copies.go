@@ -19,7 +19,7 @@ func (t *traversal) followCopies(s step, f *seenFile) error {
 		if !use.isReadable || retracted.OfContent(use.File) == nil {
 			continue
 		}
-		j, err := t.addJob(use.job.Id, s.depth+1, false)
+		j, err := t.addJob(use.job.Id, s.depth+1, byIndex)
 		if err != nil {
 			return err
 		}

@@ -94,7 +94,7 @@ func (f *useFinder) visible(all iter.Seq2[projectfiles.Use, error]) iter.Seq2[sc
 				return
 			}
 
-			isReadable := f.service.mayRead(f.caller, job) && f.service.cfg.Jobs.MayKnowFile(f.view, f.caller, job, use.File)
+			isReadable := f.service.mayFind(f.caller, job) && f.service.cfg.Jobs.MayKnowFile(f.view, f.caller, job, use.File)
 			if !isReadable && !f.owns(use.Job) {
 				continue
 			}

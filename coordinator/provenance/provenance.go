@@ -49,7 +49,7 @@ type Config struct {
 	State       State
 	Files       Files
 	Guard       *auth.Guard
-	// Secret is the same on all nodes of a cluster, and secret. The ids of redacted nodes are made with it.
+	// Secret is the same on all nodes of a cluster, and secret. The ids of redacted nodes and cursors are made with it.
 	Secret []byte
 }
 

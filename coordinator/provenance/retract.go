@@ -106,14 +106,8 @@ func (s *Service) hasUploaded(v *state.View, p auth.Principal, local string) (bo
 			if job.Deleted || s.cfg.Guard.Allow(p, auth.ChangeJob, auth.Job(job)) != nil {
 				continue
 			}
-			spec, err := v.Spec(u.Job)
-			if err != nil {
-				return false, err
-			}
-			if slices.ContainsFunc(spec.Inputs, func(in *command.Input) bool {
-				return in.Source == command.Input_UPLOAD && in.InputOf == "" && prov.UploadID(in.Upload).Local == local
-			}) {
-				return true, nil
+			if uploaded, err := wasUploadedFor(v, u.Job, local); err != nil || uploaded {
+				return uploaded, err
 			}
 		}
 		if cursor = next; next == nil {
@@ -123,12 +117,23 @@ func (s *Service) hasUploaded(v *state.View, p auth.Principal, local string) (bo
 	return false, nil
 }
 
+// wasUploadedFor reports whether a file was sent for a job, and not taken from another one.
+func wasUploadedFor(v *state.View, job, local string) (bool, error) {
+	spec, err := v.Spec(job)
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(spec.Inputs, func(in *command.Input) bool {
+		return in.Source == command.Input_UPLOAD && in.InputOf == "" && prov.UploadID(in.Upload).Local == local
+	}), nil
+}
+
 // Retractions lists the current retractions of files that p may read.
 func (s *Service) Retractions(
 	ctx context.Context, p auth.Principal, cursor string, limit int,
 ) (*Page[Retraction], error) {
 	queryKey := newQueryKey("retractions")
-	position, err := decodeCursor(queryKey, cursor)
+	position, err := s.openCursor(queryKey, cursor)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +147,10 @@ func (s *Service) Retractions(
 			}
 			read += len(found) + 1
 			for _, r := range found {
-				_, err := s.findFile(v, p, r.Entity)
+				f, err := s.findFile(v, p, r.Entity)
+				if err == nil {
+					err = s.checkFound(v, p, f)
+				}
 				if errors.Is(err, ErrNotFound) || err == nil && r.WithdrawnUs != 0 {
 					continue
 				}
@@ -155,7 +163,7 @@ func (s *Service) Retractions(
 				break
 			}
 		}
-		page.Next = encodeCursor(queryKey, position)
+		page.Next = s.sealCursor(queryKey, position)
 		return nil
 	})
 	if err != nil {

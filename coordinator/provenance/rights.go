@@ -41,6 +41,11 @@ func (s *Service) mayRead(p auth.Principal, j *state.Job) bool {
 	return s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) == nil
 }
 
+// mayFind reports whether p may read a job to which an index has led, and not its id.
+func (s *Service) mayFind(p auth.Principal, j *state.Job) bool {
+	return s.cfg.Guard.Allow(p, auth.FindJob, auth.Job(j)) == nil
+}
+
 // mayReadInput reports whether p, who may read a job, may also know a file that this job used. If the job is only shared
 // with p, what other jobs made stays hidden.
 func (s *Service) mayReadInput(v *state.View, p auth.Principal, j *state.Job, local string) (bool, error) {
@@ -73,6 +78,33 @@ func (s *Service) readableJob(v *state.View, p auth.Principal, id string) (*stat
 		return nil, fmt.Errorf("%w: there is no job %.40q that you may read", ErrNotFound, id)
 	}
 	return j, err
+}
+
+// foundJob is readableJob for an id from an index.
+func (s *Service) foundJob(v *state.View, p auth.Principal, id string) (*state.Job, error) {
+	j, err := s.readableJob(v, p, id)
+	if err == nil && !s.mayFind(p, j) {
+		return nil, ErrNotFound
+	}
+	return j, err
+}
+
+// foundFile is findIndexedFile for a name from an index.
+func (s *Service) foundFile(v *state.View, p auth.Principal, local string) (*readableFile, error) {
+	f, err := s.findIndexedFile(v, p, local)
+	if err != nil {
+		return nil, err
+	}
+	return f, s.checkFound(v, p, f)
+}
+
+// checkFound returns ErrNotFound unless p may learn of a readable file without having its name.
+func (s *Service) checkFound(v *state.View, p auth.Principal, f *readableFile) error {
+	j, err := v.JobOrDeleted(f.viaJob)
+	if err == nil && !s.mayFind(p, j) {
+		return ErrNotFound
+	}
+	return err
 }
 
 // findTarget finds the node that an id refers to. If it does not exist or p may not know it, the error is
@@ -307,7 +339,8 @@ func (s *Service) findIndexedFile(v *state.View, p auth.Principal, local string)
 	return nil, fmt.Errorf("%w: there is no file %.100q that you may read", ErrNotFound, local)
 }
 
-// findInput returns the file if a job used it and p may read the job. Otherwise it returns nil.
+// findInput returns the file if a job used it and p may find the job. Otherwise it returns nil. The name of an upload
+// is as secret as the id of the job for which it was sent, so it leads everybody to that job who may read it.
 func (s *Service) findInput(v *state.View, p auth.Principal, job, local string) (*readableFile, error) {
 	user, err := s.readableJob(v, p, job)
 	if errors.Is(err, ErrNotFound) {
@@ -315,6 +348,11 @@ func (s *Service) findInput(v *state.View, p auth.Principal, job, local string) 
 	}
 	if err != nil {
 		return nil, err
+	}
+	if !s.mayFind(p, user) {
+		if isOwn, err := wasUploadedFor(v, job, local); err != nil || !isOwn {
+			return nil, err
+		}
 	}
 	used, err := s.readableInputs(v, p, user)
 	for _, in := range used {
@@ -420,7 +458,7 @@ func (s *Service) filesWithContent(
 			if read++; o.Entity == except {
 				continue
 			}
-			f, err := s.findIndexedFile(v, p, o.Entity)
+			f, err := s.foundFile(v, p, o.Entity)
 			if errors.Is(err, ErrNotFound) {
 				continue
 			}

@@ -174,7 +174,7 @@ func (t *traversal) enqueue(s step) {
 func (t *traversal) addStart(n node) error {
 	switch n.kind {
 	case jobNode:
-		_, err := t.addJob(n.name, 0, true)
+		_, err := t.addJob(n.name, 0, asStart)
 		return err
 	case fileNode:
 		f, err := t.service.findFile(t.view, t.caller, n.name)
@@ -188,8 +188,25 @@ func (t *traversal) addStart(n node) error {
 	return nil
 }
 
+// way is how a traversal has come to a job.
+type way int
+
+const (
+	byIndex way = iota
+	byName      // a node that the caller sees has its id
+	asStart
+)
+
+// wayFrom returns the way to a job whose id is part of a node.
+func wayFrom(isVisible bool) way {
+	if isVisible {
+		return byName
+	}
+	return byIndex
+}
+
 // addJob adds a job. It returns nil if the filters exclude the job, or if the page is full.
-func (t *traversal) addJob(id string, depth int, isStart bool) (*seenJob, error) {
+func (t *traversal) addJob(id string, depth int, came way) (*seenJob, error) {
 	if j, ok := t.jobs[id]; ok {
 		return j, nil
 	}
@@ -203,8 +220,8 @@ func (t *traversal) addJob(id string, depth int, isStart bool) (*seenJob, error)
 		return nil, err
 	}
 
-	visible := t.service.mayRead(t.caller, job)
-	if !isStart && !t.passesFilters(job, visible) {
+	visible := t.service.mayFind(t.caller, job) || came != byIndex && t.service.mayRead(t.caller, job)
+	if came != asStart && !t.passesFilters(job, visible) {
 		t.jobs[id] = nil
 		return nil, nil
 	}

@@ -44,14 +44,14 @@ func (t *traversal) followJobsOf(s step) error {
 			return err
 		}
 		for _, f := range found {
-			job, err := t.service.readableJob(t.view, t.caller, f.Job)
+			job, err := t.service.foundJob(t.view, t.caller, f.Job)
 			if errors.Is(err, ErrNotFound) {
 				continue
 			}
 			if err != nil {
 				return err
 			}
-			j, err := t.addJob(job.Id, s.depth+1, false)
+			j, err := t.addJob(job.Id, s.depth+1, byIndex)
 			if err != nil {
 				return err
 			}

@@ -50,7 +50,7 @@ func (t *traversal) followJob(s step) error {
 // followInputs continues from a job to the files that it used, and to the job whose results it reused.
 func (t *traversal) followInputs(s step, j *seenJob) error {
 	if from := j.job.ReusedFrom; from != "" {
-		source, err := t.addJob(from, s.depth+1, false)
+		source, err := t.addJob(from, s.depth+1, wayFrom(j.isVisible))
 		if err != nil {
 			return err
 		}
@@ -178,7 +178,7 @@ func (t *traversal) followFile(s step) error {
 		return nil
 	}
 
-	j, err := t.addJob(job, s.depth+1, false)
+	j, err := t.addJob(job, s.depth+1, wayFrom(f.isVisible))
 	if err != nil || j == nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (t *traversal) followKnownUses(s step, f *seenFile, uses []state.ResultUse)
 }
 
 func (t *traversal) followUse(s step, f *seenFile, job, role string) error {
-	j, err := t.addJob(job, s.depth+1, false)
+	j, err := t.addJob(job, s.depth+1, byIndex)
 	if err != nil || j == nil {
 		return err
 	}
@@ -265,7 +265,7 @@ func (t *traversal) followMemberUses(s step, f *seenFile) error {
 		if t.isFull {
 			return nil
 		}
-		j, err := t.addJob(u.Job, s.depth+1, false)
+		j, err := t.addJob(u.Job, s.depth+1, byIndex)
 		if err != nil {
 			return err
 		}

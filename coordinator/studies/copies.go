@@ -89,6 +89,7 @@ func (w *Study) makerOf(v *state.View, sha string) (maker *state.Job, _ error) {
 		case j.EndedUs > w.sent[sha].createdUs:
 		case w.stepBy[j.Id] != nil:
 			return nil, nil
+		case w.Guard.Allow(w.caller, auth.FindJob, auth.Job(j)) != nil:
 		case maker == nil || j.EndedUs < maker.EndedUs:
 			maker = j
 		}

@@ -23,7 +23,7 @@ import (
 func (s *Service) Missing(
 	ctx context.Context, p auth.Principal, name string, files []content.File,
 ) ([]content.File, error) {
-	if err := s.allowNew(p, name); err != nil {
+	if err := s.allowHold(p, name); err != nil {
 		return nil, err
 	}
 	files, err := s.withoutOwnInputs(ctx, p, files)
@@ -36,7 +36,7 @@ func (s *Service) Missing(
 
 // withoutOwnInputs saves sortFiles the work for the files that p has used before. After an edit, these are nearly all.
 func (s *Service) withoutOwnInputs(ctx context.Context, p auth.Principal, files []content.File) (rest []content.File, _ error) {
-	if s.cfg.Guard.Codes(p) != nil {
+	if !s.cfg.Guard.FindsOwnFiles(p) {
 		return files, nil
 	}
 	entries := make([]filelist.Entry, len(files))
@@ -57,7 +57,7 @@ func (s *Service) withoutOwnInputs(ctx context.Context, p auth.Principal, files 
 }
 
 // sortFiles finds the files that a sweep does not hold: those that its owner has elsewhere, and the missing ones. id is
-// that of the sweep, or a new one. A token that is limited to codes gets no files from elsewhere.
+// that of the sweep, or a new one. Guests, and tokens that are limited to codes, get no files from elsewhere.
 func (s *Service) sortFiles(
 	ctx context.Context, p auth.Principal, owner, name string, files []content.File,
 ) (id string, owned, missing []content.File, err error) {
@@ -74,7 +74,7 @@ func (s *Service) sortFiles(
 			case err != nil:
 				return err
 			case isHeld && !r.Pass.GetRelease():
-			case isOwned && s.cfg.Guard.Codes(p) == nil:
+			case isOwned && s.cfg.Guard.FindsOwnFiles(p):
 				owned = append(owned, f)
 			default:
 				missing = append(missing, f)
@@ -88,7 +88,7 @@ func (s *Service) sortFiles(
 // Hold keeps files that p has just uploaded for the sweep with a name, which need not exist yet. They count for p's
 // limit. Without a submit, they are released after a day.
 func (s *Service) Hold(ctx context.Context, p auth.Principal, name string, files []content.File) error {
-	if err := s.allowNew(p, name); err != nil {
+	if err := s.allowHold(p, name); err != nil {
 		return err
 	}
 	_, err := whileChanged(ctx, func() (string, error) {

@@ -56,6 +56,21 @@ func (s *Service) AllowSubmit(p auth.Principal) error {
 
 // allowNew checks what a request needs that can create a sweep.
 func (s *Service) allowNew(p auth.Principal, name string) error {
+	if err := s.allowName(p, name); err != nil {
+		return err
+	}
+	return s.cfg.Guard.CheckName(p, "sweep name", name)
+}
+
+// allowHold is allowNew for a request that sends files. The name under which a folder is held leads to no job.
+func (s *Service) allowHold(p auth.Principal, name string) error {
+	if strings.HasPrefix(name, userapi.FolderPrefix) {
+		return s.allowName(p, name)
+	}
+	return s.allowNew(p, name)
+}
+
+func (s *Service) allowName(p auth.Principal, name string) error {
 	if err := s.AllowSubmit(p); err != nil {
 		return err
 	}

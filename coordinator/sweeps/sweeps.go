@@ -131,7 +131,7 @@ func (s *Service) Wait(
 func (s *Service) List(
 	ctx context.Context, p auth.Principal, beforeUs int64, limit int,
 ) (all []*state.Sweep, err error) {
-	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
+	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil || s.cfg.Guard.IsGuest(p) {
 		return nil, err
 	}
 	err = s.view(ctx, func(v *state.View) error {
@@ -182,8 +182,10 @@ func (s *Service) Chain(p auth.Principal, r *state.Sweep) (sources, dependents [
 		dependents, err = v.DependentSweeps(r.Id)
 		return err
 	})
-	isHidden := func(other *state.Sweep) bool {
-		return !other.IsVisible() || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(other)) != nil
+	lacks := func(right auth.Action) func(*state.Sweep) bool {
+		return func(other *state.Sweep) bool {
+			return !other.IsVisible() || s.cfg.Guard.Allow(p, right, auth.Sweep(other)) != nil
+		}
 	}
-	return slices.DeleteFunc(sources, isHidden), slices.DeleteFunc(dependents, isHidden), err
+	return slices.DeleteFunc(sources, lacks(auth.ReadJob)), slices.DeleteFunc(dependents, lacks(auth.FindJob)), err
 }

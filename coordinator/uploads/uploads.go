@@ -8,6 +8,7 @@
 package uploads
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -108,6 +109,10 @@ func (s *Service) Begin(ctx context.Context, p auth.Principal, key string, size 
 	if err := s.checkNew(p, size, metadata); err != nil {
 		return nil, err
 	}
+	key = cmp.Or(key, ids.NewKey())
+	if err := s.cfg.Guard.CheckName(p, "idempotency key", key); err != nil {
+		return nil, err
+	}
 	id := s.idFor(p, key)
 	record, err := s.find(ctx, p, id)
 	if errors.Is(err, ErrNotFound) {
@@ -139,9 +144,6 @@ func (s *Service) checkNew(p auth.Principal, size int64, metadata string) error 
 
 // idFor gives a token that is limited to codes other ids, so that it does not find the user's other files by their keys.
 func (s *Service) idFor(p auth.Principal, key string) string {
-	if key == "" {
-		key = ids.NewKey()
-	}
 	mac := hmac.New(sha256.New, s.cfg.Key)
 	fmt.Fprintf(mac, "%q%q%q", p.Owner(), s.cfg.Guard.Codes(p), key)
 	return hex.EncodeToString(mac.Sum(nil)[:16])
@@ -261,7 +263,7 @@ func (s *Service) carryOut(ctx context.Context, record *state.Upload, o order, p
 // List returns uploads of p that count for its space, without those that a job has taken. They have no Progress, unless
 // they are finished or their node answers at once.
 func (s *Service) List(ctx context.Context, p auth.Principal, after string, limit int) ([]*Upload, error) {
-	if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Cluster); err != nil {
+	if err := s.cfg.Guard.Allow(p, auth.CreateJob, auth.Cluster); err != nil || s.cfg.Guard.IsGuest(p) {
 		return nil, err
 	}
 	if s.cfg.Guard.Codes(p) != nil {

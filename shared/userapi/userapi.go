@@ -183,6 +183,8 @@ type Summary struct {
 type JobList struct {
 	Jobs []Summary `json:"jobs"`
 	Next string    `json:"next,omitempty"` // cursor of the next page; absent on the last
+	// Guest is set for a guest, whose list is always empty. Only the id of a guest's job opens it.
+	Guest bool `json:"guest,omitempty"`
 }
 
 // Error is the reason why a job or an attempt failed.

@@ -103,6 +103,11 @@ func (a *App) listJobs(ctx context.Context, q userapi.JobQuery, limit int, limit
 	if err != nil {
 		return err
 	}
+	if len(jobs) == 0 {
+		if list, err := c.Jobs(ctx, userapi.JobQuery{Limit: 1}); err == nil && list.Guest {
+			defer a.notify("You are a guest, so your jobs are in no list. Name a job by its full id, or log in.")
+		}
+	}
 	if more && !limitChosen {
 		defer a.notify("There are more jobs. List them with a higher --limit, or all with --limit 0.")
 	}

@@ -3,6 +3,7 @@ package scripttest
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"consort/shared/testenv"
@@ -44,16 +45,39 @@ func TestGuestsOfDev(t *testing.T) {
 	guest.ok("! consort job submit --like "+job, "You are a guest")
 
 	guest.ok("consort job results get $(consort job submit probe -p text=hello --wait) -d out; cat out/*", "hello")
-	guest.ok("consort sweep submit probe --name mine --each text=a,b --wait")
+	guest.ok("consort job ls", "your jobs are in no list", "!probe")
+	guest.ok("! consort sweep submit probe --name mine --each text=a,b", "other guests could guess")
+	guest.ok("consort sweep submit probe --name mine-$(cat /proc/sys/kernel/random/uuid) --each text=a,b --wait")
 	guest.ok(`for path in "" jobs account usage api/v1/{jobs,account,definitions,provenance/jobs}; do
 		curl -fsS $CONSORT_SERVER/$path; done >pages; grep -o 'You are a guest\|private.sh\|`+job+`' pages`,
 		"You are a guest", "!private.sh", "!"+job)
 
 	token := owner.ok("cat ~/.local/state/consort/dev/coordinator/owner-token")
-	const logIn = "curl -s -c cookies $CONSORT_SERVER/login/owner?token="
-	guest.ok(logIn+"wrong; "+askAsOperator+"-b cookies", "not valid", "status 401")
-	guest.ok(logIn+token+"; "+askAsOperator+"-b cookies -H 'Via: proxy'", "status 200")
+	const logIn = "curl -sL -o page -w %{url_effective} -c cookies $CONSORT_SERVER/login/owner?token="
+	guest.ok(logIn+"wrong; cat page; "+askAsOperator+"-b cookies", "not valid", "status 401")
+	private := strings.TrimSuffix(guest.ok(logIn+token, ".localhost:"), "/")
+	guest.ok(askAsOperator+"-b cookies", "status 401")
+	guest.ok("CONSORT_SERVER="+private+"; "+askAsOperator+"-b cookies -H 'Via: proxy'", "status 200")
 	guest.ok("CONSORT_TOKEN="+token+" consort job ls", job)
+}
+
+// TestPortOfOtherAccount: the user's server has ended, and another account has taken its port.
+func TestPortOfOtherAccount(t *testing.T) {
+	u := atDev(t)
+	const logins = " ~/.config/consort/logins.json"
+	u.ok("consort login $CONSORT_SERVER; cat"+logins, `"own": true`)
+	u.ok("unset CONSORT_SERVER; consort job ls")
+
+	other := u.otherAccount()
+	other.startDev("--open")
+	taken := other.ok("echo $CONSORT_SERVER")
+	u.ok(`sed -i "s|$CONSORT_SERVER|` + taken + `|"` + logins)
+	for _, command := range []string{"job submit probe", "job ls --token secret", "job ls --server " + taken, "login"} {
+		u.ok("unset CONSORT_SERVER; ! consort "+command, "does not belong to your account", "consort login "+taken)
+	}
+	other.ok("consort job ls", "!probe")
+
+	u.ok("unset CONSORT_SERVER; consort login " + taken + "; consort job submit probe")
 }
 
 func TestAccessFlagsOfDev(t *testing.T) {

@@ -55,7 +55,7 @@ type clientWorld struct {
 }
 
 func newClientWorld(t *testing.T, anonymous bool) *clientWorld {
-	w := &clientWorld{coordtest.NewWorld(t, func(c *coordinator.Config) {
+	w := &clientWorld{coordtest.NewWorld(t, coordtest.WithGuests, func(c *coordinator.Config) {
 		c.Auth.Anonymous = anonymous
 		files := fstest.MapFS{"async/definition.toml": &fstest.MapFile{Data: []byte(query)}}
 		c.Definitions = append(c.Definitions, definitions.Folder{Name: "query", FS: files})

@@ -69,7 +69,7 @@ func (h *Handlers) listJobs(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	list := userapi.JobList{Jobs: []userapi.Summary{}, Next: page.Next}
+	list := userapi.JobList{Jobs: []userapi.Summary{}, Next: page.Next, Guest: h.Guard.IsGuest(request.Principal(c))}
 	values, err := h.Jobs.FirstValues(page.Jobs)
 	if err != nil {
 		return err

@@ -88,6 +88,7 @@ type row struct {
 // emptyList says why a list has no jobs.
 type emptyList struct {
 	Show, NoJobs, Searching bool
+	IsGuest                 bool
 	AllURL, CodesURL, Older string
 }
 
@@ -198,7 +199,7 @@ func (l *jobList) load(ctx context.Context) (*listPage, error) {
 	}
 	p.Empty = emptyList{
 		Show: len(p.Rows) == 0, NoJobs: !l.filters.narrowed() && len(query.Phases) == 0, Searching: p.Older != "",
-		AllURL: l.path("jobs"), CodesURL: l.root + "/", Older: p.Older,
+		AllURL: l.path("jobs"), CodesURL: l.root + "/", Older: p.Older, IsGuest: l.Guard.IsGuest(l.user),
 	}
 	return p, nil
 }

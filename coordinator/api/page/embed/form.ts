@@ -174,7 +174,7 @@ export class FormElement extends LiveElement {
     if (files.reduce((sum, file) => sum + file.size, 0) >= largeFiles) {
       await call("/api/v1/uploads/check", { method: "POST", body: JSON.stringify({ definition, files }), signal });
     }
-    this.#key ||= crypto.getRandomValues(new Uint32Array(4)).join("-");
+    this.#key ||= Array.from(crypto.getRandomValues(new Uint32Array(4)), (n) => n.toString(16).padStart(8, "0")).join("");
     const key = isExample ? `${this.#key}-example` : this.#key;
     const answer = await submitJob(body, key, signal, (text) => fill(amount, text), (value, max) => {
       Object.assign(bar, { max, value });

@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -192,7 +193,7 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 }
 
 // sendForeign shows the form again if somebody else opened it. Otherwise the job of a user whose login has ended would be
-// anonymous, and everybody could read it.
+// anonymous, and in no list.
 func (f *codeForm) sendForeign(c *fiber.Ctx, a *answers, key, user string) error {
 	why := "you opened this form before you logged in; submit it again to run the job under your account"
 	if user != "" {
@@ -245,13 +246,16 @@ func (f *codeForm) requestKey(formKey string, r jobs.Request) (string, error) {
 	mac := hmac.New(sha256.New, f.FormKey) // with a key, because the log has the result, and the values may be secret
 	mac.Write([]byte("request\x00" + formKey + "\x00" + f.ref + "\x00"))
 	mac.Write(data)
+	if f.Guard.IsGuest(f.user) { // in a form that auth.Guard.CheckName accepts
+		return hex.EncodeToString(mac.Sum(nil)), nil
+	}
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)), nil
 }
 
 func (f *codeForm) send(c *fiber.Ctx, a *answers, problems []definition.Problem, key string) error {
 	content := f.page(a, problems, f.findResults(a, false))
 	content.Key, content.User = key, f.user.Owner()
-	content.IsPublic = f.user.Anonymous && request.GetInfo(c).CanLogin
+	content.IsPublic = f.Guard.IsGuest(f.user)
 	return f.pages.Send(c, "form", page.Page{Title: "Run " + f.code.Title, Section: "codes", Content: content})
 }
 

@@ -71,8 +71,12 @@ func (f *codeForm) isSweep(a *answers) bool {
 		slices.ContainsFunc(slices.Collect(maps.Values(a.varied)), isOn)
 }
 
-// suggestedName returns a name that no other sweep of the user is likely to have.
+// suggestedName returns a name that no other sweep of the user is likely to have, and that no other guest can guess.
 func (f *codeForm) suggestedName() string {
+	if f.Guard.IsGuest(f.user) {
+		const room = 37
+		return f.code.Name[:min(len(f.code.Name), room)] + "-" + ids.NewKey()
+	}
 	const room = 48
 	return f.code.Name[:min(len(f.code.Name), room)] + time.Now().UTC().Format("-0102-150405")
 }

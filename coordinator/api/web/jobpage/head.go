@@ -41,6 +41,7 @@ type jobHead struct {
 	AgainIsBest         bool
 	CanShare            bool
 	SharedBy            string // the owner, if the job is only shared with the user
+	IsOfGuest           bool   // and the user is one
 	Relatives           []relative
 	Newer               string // version of the code
 	Outdated            []string
@@ -102,6 +103,7 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	if v.Guard.Allow(v.user, auth.ReadSources, object) != nil {
 		h.SharedBy = cmp.Or(d.Owner, "anonymous")
 	}
+	h.IsOfGuest = v.Guard.IsGuest(v.user) && d.Owner == v.user.Owner()
 	h.CanShare = v.Guard.Allow(v.user, auth.ShareJob, object) == nil
 	if v.Guard.Allow(v.user, auth.ChangeJob, object) != nil {
 		return h

@@ -22,7 +22,7 @@ type head struct {
 	Code, CodeURL, Version, Command         string
 	AgainURL, ShareURL, AbortURL, DeleteURL string
 	PauseURL, ResumeURL                     string
-	Notices                                 []string // of its versions
+	Notices                                 []string
 }
 
 func (v *sweepView) head(view *userapi.Sweep) head {
@@ -30,6 +30,10 @@ func (v *sweepView) head(view *userapi.Sweep) head {
 	h := head{
 		Phase: page.SweepPhase(r), Name: r.Name, Rows: page.Count(int(r.Rows), "row"), Varies: r.Varies,
 		Code: cmp.Or(view.Script, r.Definition), Command: view.Command, CodeURL: v.path("codes", r.Definition),
+	}
+	if v.Guard.IsGuest(v.user) && r.Owner == v.user.Owner() {
+		h.Notices = append(h.Notices, "This sweep has no owner, so it is in no list. Keep the address of this page. "+
+			"Everybody who has the address can see, change and delete the sweep.")
 	}
 	var versions []string
 	for _, version := range view.Versions {

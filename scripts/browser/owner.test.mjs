@@ -1,0 +1,117 @@
+// The owner of "consort dev" logs in through a tunnel, and then opens the page of another account on another port.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import http from "node:http";
+import net from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { play } from "./browser.mjs";
+
+const privateHost = /^http:\/\/[a-z0-9]{26}\.localhost:/;
+const expected = /request to another host|status of 40[13]/;
+
+async function listen(server) {
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  return server.address().port;
+}
+
+/** withDev runs steps while "consort dev" runs. They get its address at the near end of a tunnel. */
+async function withDev(data, flags, steps) {
+  const args = ["dev", "--data", data, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0", ...flags];
+  const dev = spawn(process.env.CONSORT_PROGRAM, args, { stdio: ["ignore", "pipe", "ignore"] });
+  const ended = once(dev, "exit");
+  try {
+    const { value: ready } = await createInterface(dev.stdout)[Symbol.asyncIterator]().next();
+    const { port } = new URL(ready.match(/http=(\S+)/)[1]);
+    const tunnel = net.createServer((near) => {
+      const far = net.connect(port, "127.0.0.1");
+      for (const end of [near, far]) end.unref().on("error", () => near.destroy());
+      near.pipe(far).pipe(near);
+    });
+    await steps(`http://127.0.0.1:${await listen(tunnel)}`);
+  } finally {
+    dev.kill();
+    await ended;
+  }
+}
+
+async function withFolder(steps) {
+  const folder = await mkdtemp(join(tmpdir(), "consort-owner-"));
+  await steps(folder).finally(() => rm(folder, { recursive: true }));
+}
+
+/** wantNothingAtOtherPort follows links from the owner's page to another program of the machine. */
+async function wantNothingAtOtherPort(page) {
+  const received = [];
+  const port = await listen(http.createServer((request, answer) => {
+    received.push(request.headers);
+    answer.setHeader("Connection", "close").end("a notebook");
+  }));
+
+  const own = page.url();
+  assert.match(own, privateHost);
+  for (const host of ["127.0.0.1", "localhost"]) {
+    await page.evaluate((address) => location.assign(address), `http://${host}:${port}/`);
+    await page.getByText("a notebook").waitFor();
+    await page.goto(own);
+  }
+  for (const headers of received) {
+    assert.equal(headers.cookie, undefined, "another port has got a cookie");
+    assert.doesNotMatch(JSON.stringify(headers), /\.localhost/, "another port has got the private host name");
+  }
+}
+
+const statusAsOperator = (page) => page.evaluate(async () => (await fetch("/api/v1/users")).status);
+
+play("the link of the owner gives nothing to other ports", (open) => withFolder(async (data) => {
+  await withDev(data, [], async (server) => {
+    const token = (await readFile(join(data, "coordinator/owner-token"), "utf8")).trim();
+    const page = await open({ server, path: "/login/owner?token=" + token, expected });
+    assert.equal(await statusAsOperator(page), 200);
+    await wantNothingAtOtherPort(page);
+
+    await page.goto(new URL("/codes/probe", page.url()).href);
+    assert.doesNotMatch(await page.content(), /\.localhost/, "the snippets have the private host name");
+    await page.getByRole("button", { name: "Run probe" }).click();
+    await page.waitForURL(/\/jobs\/j/);
+    await page.locator('#head [data-phase="COMPLETED"]').waitFor();
+    assert.equal(await page.getByText("has no owner").count(), 0);
+
+    const guest = await open({ server, path: "/codes/probe", expected });
+    await guest.getByRole("button", { name: "Run probe" }).click();
+    await guest.locator('#head [data-phase="COMPLETED"]').waitFor();
+    await guest.getByText("This job has no owner, so it is in no list.").waitFor();
+    await guest.goto("/jobs");
+    await guest.getByText("The jobs of guests are in no list.").waitFor();
+    await Promise.all([page.close(), guest.close()]);
+  });
+}));
+
+play("a login with the token gives nothing to other ports, and ends with the server", (open) => withFolder(async (data) => {
+  const token = "a-long-secret-of-the-owner";
+  const flags = ["--token-file", join(data, "token")];
+  await writeFile(flags[1], token, { mode: 0o600 });
+
+  let page, cookie;
+  await withDev(data, flags, async (server) => {
+    page = await open({ server, path: "/jobs", expected });
+    await page.getByText("Log in with an access token").click();
+    await page.getByLabel("Access token").fill(token);
+    await page.getByRole("button", { name: "Log in with the token" }).click();
+    await page.getByRole("button", { name: "Log out" }).waitFor();
+    await wantNothingAtOtherPort(page);
+
+    cookie = (await page.context().cookies()).map((c) => `${c.name}=${c.value}`).join("; ");
+    assert.equal((await fetch(server + "/api/v1/users", { headers: { cookie } })).status, 200);
+    await page.close();
+  });
+
+  await withDev(data, flags, async (server) => {
+    const { status } = await fetch(server + "/api/v1/users", { headers: { cookie } });
+    assert.equal(status, 401, "the cookie that the next program at the port gets still works");
+  });
+}));
