@@ -366,10 +366,10 @@ func TestFormRights(t *testing.T) {
 	}
 }
 
-// TestAnonymousForm: whoever could log in learns that the job will belong to everybody.
+// TestAnonymousForm: a guest learns that only its address protects the job.
 func TestAnonymousForm(t *testing.T) {
-	const warning = "everybody can see, change and delete this job"
-	n := coordtest.New(t)
+	const warning = "everybody who has it can see, change and delete the job"
+	n := coordtest.New(t, coordtest.WithGuests)
 	if page := newBrowser(t, n).Open(200, "/codes/probe"); !strings.Contains(page, warning) {
 		t.Error("an anonymous user gets no warning")
 	}
