@@ -19,7 +19,8 @@ func measureDeletion(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	var jobs []string
-	err = f.fill(ctx, kept+choose(b.quick, 20_000, 100_000), func(_ int, c *command.CreateJob) {
+	err = f.fill(ctx, kept+choose(b.quick, 20_000, 100_000), func(i int, c *command.CreateJob) {
+		ofPlainUser(i, c)
 		jobs = append(jobs, c.Id)
 	})
 	if err != nil {

@@ -38,8 +38,10 @@ func (b *bench) newFolder(ctx context.Context, name string) (*folder, error) {
 	return &folder{bench: b, dir: dir, probe: probe}, errors.Join(err, s.stop())
 }
 
-// anonymous leaves a job without an owner. All anonymous callers together are one owner.
-func anonymous(int, *command.CreateJob) {}
+// plainUser is the name and the token of a user who sees only the own jobs.
+const plainUser = "plain-user"
+
+func ofPlainUser(_ int, c *command.CreateJob) { c.Owner = plainUser }
 
 // fill creates jobs until the folder has so many, and aborts every second one. change is called for each, in turn.
 func (f *folder) fill(ctx context.Context, jobs int, change func(i int, c *command.CreateJob)) error {

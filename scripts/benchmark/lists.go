@@ -64,7 +64,7 @@ func measureOneOwner(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := f.fill(ctx, choose(b.quick, 100_000, 10_000_000), anonymous); err != nil {
+	if err := f.fill(ctx, choose(b.quick, 100_000, 10_000_000), ofPlainUser); err != nil {
 		return err
 	}
 	s, err := f.startCoordinator(ctx)
@@ -82,11 +82,15 @@ func measureOneOwner(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// measureNewest measures how long an anonymous caller waits for the list of its 100 newest jobs.
+// measureNewest measures how long plainUser waits for the list of its 100 newest jobs.
 func measureNewest(ctx context.Context, s *server) (times, error) {
 	c, url := newCaller(s.address), s.url()+"/rest/probe?LAST=100"
-	_, list, err := fasthttp.Get(nil, url)
-	if n := bytes.Count(list, []byte("<uws:jobref ")); n != 100 {
+	c.token = plainUser
+	request, answer := new(fasthttp.Request), new(fasthttp.Response)
+	request.SetRequestURI(url)
+	request.Header.Set("Authorization", "Bearer "+c.token)
+	err := c.http.Do(request, answer)
+	if n := bytes.Count(answer.Body(), []byte("<uws:jobref ")); n != 100 {
 		return nil, errors.Join(fmt.Errorf("the list has %d jobs, want 100", n), err)
 	}
 	got, err := measureLoad(ctx, 1, 2*time.Second, func() error { _, err := c.get(url); return err })

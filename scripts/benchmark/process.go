@@ -17,6 +17,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"consort/coordinator/auth"
 	"consort/shared/userapi"
 )
 
@@ -153,6 +154,7 @@ func configure(dir, hash string, more ...string) ([]string, error) {
 	}
 	text := strings.Join(more, "\n") + fmt.Sprintf("\ndata = 'coordinator'\nhttp = '127.0.0.1:0'\n"+
 		"examples = true\nanonymous = true\n[[token]]\nname = 'bench'\nsha256 = '%s'\noperator = true\n", hash)
+	text += fmt.Sprintf("[[token]]\nname = '%s'\nsha256 = '%s'\n", plainUser, auth.HashToken(plainUser))
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
