@@ -112,6 +112,12 @@ func Sweep(s *state.Sweep) Object {
 	return Object{kind: jobObject, name: s.Owner, code: s.Definition, gone: s.Deleted, sharing: s.Sharing}
 }
 
+// Unshared returns a job or sweep as if its owner had given nobody access to it.
+func (o Object) Unshared() Object {
+	o.sharing, o.public = nil, false
+	return o
+}
+
 // Definition returns a definition as an object. The name is not an alias.
 func Definition(name string) Object { return Object{kind: definitionObject, name: name} }
 

@@ -172,7 +172,7 @@ func (j *Job) isAbsent(result string, declared *definition.Input) bool {
 		return false
 	}
 	made := j.Output(o.Name)
-	return made == nil || made.Collection && made.Files == 0 && !made.Folder
+	return !j.Private.IsIn(o.Name) && (made == nil || made.Collection && made.Files == 0 && !made.Folder)
 }
 
 // FindSweep finds a sweep by its id, by OWNER:NAME, or by a name of p.

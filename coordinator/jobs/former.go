@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,6 +108,16 @@ func (s *Service) OpenFormerFile(ctx context.Context, p auth.Principal, formerID
 	}
 	if err := s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)); err != nil {
 		return nil, err
+	}
+	isShared := true
+	if f.Source == command.Input_JOB {
+		err = s.view(ctx, func(v *state.View) (err error) {
+			isShared, err = s.MayReadResult(v, p, j, j.Id, f.FromResult)
+			return err
+		})
+	}
+	if err != nil || !isShared {
+		return nil, cmp.Or(err, command.ErrNotFound)
 	}
 	if f.Gone {
 		return nil, fmt.Errorf("%w: %w", command.ErrNotFound, errGone)

@@ -168,6 +168,9 @@ func (s *Service) readRow(
 		if j.Job, err = v.Job(row.Job); err == nil {
 			j.Results, err = v.Results(row.Job)
 		}
+		if err == nil {
+			err = s.hidePrivate(v, p, j)
+		}
 		return err
 	})
 	if err == nil {
@@ -181,6 +184,8 @@ func (s *Service) readRow(
 		return nil, "not shared with you", nil
 	case uws.Phase(j.Phase) == uws.Archived:
 		return nil, "expired", nil
+	case out == nil && (j.Private.IsIn(name) || name == "result" && j.lacksMain):
+		return nil, name + " is not shared with you", nil
 	case out == nil && j.Definition.OwnSite().Results != "" && name == j.Definition.Main().Name:
 		return nil, "", invalidInput(declared.Name,
 			"the rows ran with -d, so their files are still at %s; refer to them as SITE:/path", j.Site)

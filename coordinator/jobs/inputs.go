@@ -270,6 +270,9 @@ func (s *Service) resultInput(
 	if err := checkCollected(declared, j.Definition, "job "+j.Id); err != nil {
 		return nil, err
 	}
+	if err := j.checkShared(declared, result, member); err != nil {
+		return nil, err
+	}
 	inputs, err := s.filesOfResult(ctx, j, declared, result, member, lists)
 	if err != nil {
 		return nil, err

@@ -92,6 +92,7 @@ type Service struct {
 	waiters waiters
 	updates jobLocks
 	members memberCache
+	private privateCache
 	shared  sharedReads
 	runs    runStats
 

@@ -75,7 +75,7 @@ func (s *Service) ReadLog(
 func (s *Service) readLog(
 	ctx context.Context, p auth.Principal, list, id string, epoch uint64, name string, offset int64,
 ) (*LogWindow, error) {
-	j, attempt, err := s.findAttempt(ctx, p, list, id, epoch)
+	j, attempt, err := s.findLog(ctx, p, list, id, epoch, name)
 	if err != nil {
 		return nil, err
 	}
@@ -117,10 +117,9 @@ func (s *Service) liveTail(
 	return s.cfg.Live.Read(ctx, r)
 }
 
-// findAttempt returns a job with an attempt. The newest one is nil before the first lease; that of an imported job has
-// nothing but logs.
-func (s *Service) findAttempt(
-	ctx context.Context, p auth.Principal, list, id string, epoch uint64,
+// findLog returns a job with the attempt whose log p wants, and may read.
+func (s *Service) findLog(
+	ctx context.Context, p auth.Principal, list, id string, epoch uint64, name string,
 ) (*state.Job, *state.Attempt, error) {
 	var j *state.Job
 	var attempt *state.Attempt
@@ -134,24 +133,31 @@ func (s *Service) findAttempt(
 		if !j.HasLogs() {
 			return fmt.Errorf("%w: %w", command.ErrNotFound, errDestroyed)
 		}
-		if epoch != NewestAttempt {
-			if attempt, err = v.Attempt(id, epoch); errors.Is(err, state.ErrNotFound) {
-				return fmt.Errorf("%w: job %s has no attempt %d", command.ErrInvalid, id, epoch)
-			}
+		if attempt, err = findAttempt(v, j, epoch); err != nil {
 			return err
 		}
-		if j.RanElsewhere() {
-			spec, err := v.Spec(id)
-			attempt = &state.Attempt{Facts: &command.Facts{Logs: spec.GetFormerLogs()}}
-			return err
-		}
-		if j.Epoch == 0 {
-			return nil
-		}
-		attempt, err = v.Attempt(id, j.Epoch)
-		return err
+		return s.checkLog(v, p, j, attempt, name)
 	})
 	return j, attempt, err
+}
+
+// findAttempt returns an attempt. The newest one is nil before the first lease; that of an imported job has nothing but
+// logs.
+func findAttempt(v *state.View, j *state.Job, epoch uint64) (*state.Attempt, error) {
+	switch {
+	case epoch != NewestAttempt:
+		attempt, err := v.Attempt(j.Id, epoch)
+		if errors.Is(err, state.ErrNotFound) {
+			return nil, fmt.Errorf("%w: job %s has no attempt %d", command.ErrInvalid, j.Id, epoch)
+		}
+		return attempt, err
+	case j.RanElsewhere():
+		spec, err := v.Spec(j.Id)
+		return &state.Attempt{Facts: &command.Facts{Logs: spec.GetFormerLogs()}}, err
+	case j.Epoch == 0:
+		return nil, nil
+	}
+	return v.Attempt(j.Id, j.Epoch)
 }
 
 func (s *Service) storedWindow(l *command.LogFile, offset int64) (*LogWindow, error) {
@@ -207,7 +213,7 @@ func (s *Service) OpenLog(ctx context.Context, p auth.Principal, id string, epoc
 	if err := attempts.CheckStream(name); err != nil {
 		return nil, err
 	}
-	j, attempt, err := s.findAttempt(ctx, p, "", id, epoch)
+	j, attempt, err := s.findLog(ctx, p, "", id, epoch, name)
 	if err != nil || attempt == nil {
 		return nil, err
 	}
@@ -239,7 +245,7 @@ func (s *Service) StoredLog(
 	if err := attempts.CheckStream(name); err != nil {
 		return nil, nil, err
 	}
-	_, attempt, err := s.findAttempt(ctx, p, list, id, epoch)
+	_, attempt, err := s.findLog(ctx, p, list, id, epoch, name)
 	if err != nil {
 		return nil, nil, err
 	}

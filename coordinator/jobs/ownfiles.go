@@ -85,6 +85,9 @@ func (s *Service) OwnFileNotes(p auth.Principal, j *Job, all []*state.Attempt) (
 		until += " on " + state.Time(j.DestructionUs).Format("2006-01-02")
 	}
 
+	if j.Private != nil {
+		notes = append(notes, privateNote)
+	}
 	for _, a := range all {
 		if dir := s.KeptIn(p, j, a); dir != "" {
 			notes = append(notes, fmt.Sprintf("the undelivered files of attempt %d are kept at %s %s; log in "+

@@ -55,7 +55,7 @@ func (s *Service) MayKnowFile(v *state.View, p auth.Principal, j *state.Job, f *
 		isOwnFile := f.HasSources && !f.IsUntraced
 		return isOwnFile && f.Access == script.Read || s.ReadsSources(p, j)
 	}
-	isReadable, err := s.MayReadSource(v, p, j, f.Job)
+	isReadable, err := s.MayReadResult(v, p, j, f.Job, f.Result)
 	return isReadable && err == nil
 }
 

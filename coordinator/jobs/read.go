@@ -29,6 +29,7 @@ type Job struct {
 	Results    *state.Results    // nil if there are none
 	Attempt    *state.Attempt    // the newest one; nil before the first lease
 	Hidden     Sources           // what the caller may not know
+	Private    *Private          // the outputs that the caller does not get, and that Results lacks
 
 	// GoneInputs are the inputs of an imported job that have only provenance, and no file. They are not in Spec.Inputs.
 	GoneInputs []*command.Input
@@ -40,6 +41,8 @@ type Job struct {
 	keyedURLs    map[int]string // by their index in Spec.Inputs, which has them without their keys; see InputURL
 	noTransfers  bool           // its reader may not have results sent that stay at their site
 	hidesSources bool           // its reader may not know Spec.Sources, which is a hash of what other jobs have made
+	isShared     bool           // its reader gets no private files
+	lacksMain    bool           // its main result is private
 	quotesScript bool           // see mayQuoteScript
 	wholeSpec    *state.Spec    // Spec before anything was hidden from its reader
 }
@@ -242,8 +245,13 @@ func (s *Service) GetWithAttempts(
 	if err != nil {
 		return nil, nil, err
 	}
-	j, err = s.hideSources(p, j)
-	return j, attempts, err
+	if j, err = s.hideSources(p, j); err != nil {
+		return nil, nil, err
+	}
+	for i, a := range attempts {
+		attempts[i] = j.SharedAttempt(a)
+	}
+	return j, attempts, nil
 }
 
 // Wait returns the job when its phase changes, or after timeout (at most MaxWait). It returns at once if the phase is

@@ -24,7 +24,7 @@ func (j *Job) Output(id string) *command.Output {
 	if j.Results == nil || len(j.Results.Outputs) == 0 {
 		return nil
 	}
-	if id == "result" {
+	if id == "result" && !j.lacksMain {
 		return j.Results.Outputs[0]
 	}
 	for _, o := range j.Results.Outputs {

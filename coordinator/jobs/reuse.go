@@ -151,6 +151,9 @@ func (s *Service) reusable(v *state.View, p auth.Principal, id string) (*state.J
 	if known, err := s.mayReadInputs(v, p, j); err != nil || !known || ids.IsSiteOfOther(j.Site, p.Owner()) {
 		return nil, err
 	}
+	if private, err := s.PrivateFor(v, p, j); err != nil || private != nil {
+		return nil, err
+	}
 	if retracted, err := v.Retracted(j); err != nil || len(retracted) > 0 {
 		return nil, err
 	}

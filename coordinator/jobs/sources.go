@@ -22,7 +22,7 @@ type Sources struct {
 }
 
 // errHiddenInput is the reason why a reader cannot open an input.
-var errHiddenInput = fmt.Errorf("%w: this file was produced by another job, which is not shared with you", command.ErrNotFound)
+var errHiddenInput = fmt.Errorf("%w: this file was produced by another job, and is not shared with you", command.ErrNotFound)
 
 // isHidden reports whether an input of a Job was hidden from its reader.
 func isHidden(in *command.Input) bool {
@@ -36,7 +36,7 @@ const hiddenReason = "an input comes from a job or sweep that is not shared with
 func (s *Service) MayReadInput(v *state.View, p auth.Principal, j *state.Job, in *command.Input) (bool, error) {
 	switch {
 	case in.FromJob != "":
-		return s.MayReadSource(v, p, j, in.FromJob)
+		return s.MayReadResult(v, p, j, in.FromJob, in.FromResult)
 	case s.ReadsSources(p, j):
 		return true, nil
 	case in.Gathering == nil && ids.IsScript(j.Definition):
@@ -45,7 +45,10 @@ func (s *Service) MayReadInput(v *state.View, p auth.Principal, j *state.Job, in
 		return true, nil
 	}
 	sweep, err := v.Sweep(in.Gathering.Sweep)
-	return s.mayReadSweep(p, sweep), ignoreNotFound(err)
+	if err != nil || !s.mayReadSweep(p, sweep) {
+		return false, ignoreNotFound(err)
+	}
+	return s.mayReadGathered(v, p, j, in)
 }
 
 // MayReadSource reports whether p may know what a job j got from the job with the id source.
@@ -86,6 +89,9 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 	reader.hidesSources = true
 	reader.Spec.After = nil
 	reader.noTransfers = s.cfg.Guard.Allow(p, auth.SendResults, auth.Job(j.Job)) != nil
+	if err := s.hidePrivate(v, p, &reader); err != nil {
+		return nil, err
+	}
 	for i, in := range j.Spec.Inputs {
 		readable, err := s.MayReadInput(v, p, j.Job, in)
 		if err != nil {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"consort/coordinator/auth"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
@@ -16,7 +17,7 @@ func (j *Job) Returned() []userapi.Value {
 
 // FirstValues returns the first value that each of some jobs has returned, by their ids. The caller has checked the
 // right to read them.
-func (s *Service) FirstValues(list []*state.Job) (map[string]*userapi.Value, error) {
+func (s *Service) FirstValues(p auth.Principal, list []*state.Job) (map[string]*userapi.Value, error) {
 	first := map[string]*userapi.Value{}
 	return first, s.cfg.State.View(func(v *state.View) error {
 		for _, j := range list {
@@ -31,7 +32,11 @@ func (s *Service) FirstValues(list []*state.Job) (map[string]*userapi.Value, err
 			if ignoreNotFound(err) != nil {
 				return err
 			}
-			if values := results.GetValues(); len(values) > 0 {
+			private, err := s.PrivateFor(v, p, j)
+			if err != nil {
+				return err
+			}
+			if values := private.Shared(results).GetValues(); len(values) > 0 {
 				first[j.Id] = new(userapi.NewValue(d, values[0].Returned()))
 			}
 		}

@@ -25,7 +25,8 @@ type Veil struct {
 	view    func(func(*state.View) error) error
 
 	showsSources  bool
-	hidesFileKeys bool                   // in the names of files, and of their rows
+	hidesFileKeys bool // in the names of files, and of their rows
+	hidesPrivate  bool
 	hidesKeys     bool                   // in all texts
 	script        *definition.Definition // with its keys; nil unless they are hidden
 
@@ -36,6 +37,7 @@ type Veil struct {
 func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
 	w := &Veil{service: s, reader: p, owner: r.Owner, view: s.cfg.State.View}
 	w.showsSources = s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil
+	w.hidesPrivate = !s.ReadsPrivate(p, auth.Sweep(r))
 	w.hidesFileKeys = !s.readsKeys(p, auth.Sweep(r))
 	w.hidesKeys = w.hidesFileKeys && sweepMayQuoteScript(r)
 	if w.hidesKeys {
@@ -153,6 +155,7 @@ func (s *Service) veiled(v *state.View, p auth.Principal, j *state.Job) *state.J
 	}
 	w := &Veil{service: s, reader: p, owner: j.Owner, view: func(read func(*state.View) error) error { return read(v) }}
 	j = proto.CloneOf(j)
+	s.hideMessage(v, p, j)
 	causes := []string{j.FailedBy}
 	if j.Waiting {
 		causes = j.Awaits

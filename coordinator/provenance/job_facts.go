@@ -159,7 +159,7 @@ func (s *Service) addGathered(facts *prov.Job, v *state.View, stored *storedJob)
 	for _, in := range gathered {
 		isItsFolder := func(f prov.Input) bool { return f.Upload == in.Upload && f.Role == in.Name }
 		i := slices.IndexFunc(facts.Inputs, isItsFolder)
-		readable, err := s.cfg.Jobs.MayReadSource(v, stored.caller, j.Job, in.FromJob)
+		readable, err := s.cfg.Jobs.MayReadResult(v, stored.caller, j.Job, in.FromJob, in.FromResult)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/prov"
@@ -49,12 +50,12 @@ func (s *Service) mayFind(p auth.Principal, j *state.Job) bool {
 // mayReadInput reports whether p, who may read a job, may also know a file that this job used. If the job is only shared
 // with p, what other jobs made stays hidden.
 func (s *Service) mayReadInput(v *state.View, p auth.Principal, j *state.Job, local string) (bool, error) {
-	maker, _, made := makerOf(local)
+	maker, result, made := makerOf(local)
 	if made {
 		if maker == j.Id {
 			return true, nil
 		}
-		return s.cfg.Jobs.MayReadSource(v, p, j, maker)
+		return s.cfg.Jobs.MayReadResult(v, p, j, maker, result)
 	}
 	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j)) == nil {
 		return true, nil
@@ -312,7 +313,7 @@ func (s *Service) findIndexedFile(v *state.View, p auth.Principal, local string)
 		case err != nil && !errors.Is(err, state.ErrNotFound):
 			return nil, err
 		case err == nil && s.mayRead(p, maker):
-			info, err := resultInfo(v, maker, result)
+			info, err := s.resultInfo(v, p, maker, result)
 			if err != nil {
 				return nil, err
 			}
@@ -385,8 +386,8 @@ func (s *Service) findUnusedInput(v *state.View, p auth.Principal, local string)
 	return nil, notFound
 }
 
-// resultInfo describes a result of a job, a member of a collection, or a log.
-func resultInfo(v *state.View, job *state.Job, result string) (FileInfo, error) {
+// resultInfo describes a result of a job, a member of a collection, or a log, unless it is private.
+func (s *Service) resultInfo(v *state.View, p auth.Principal, job *state.Job, result string) (FileInfo, error) {
 	id, path, isMember := strings.Cut(result, "/")
 	notFound := fmt.Errorf("%w: job %s has no result %.200q", ErrNotFound, job.Id, result)
 
@@ -395,7 +396,14 @@ func resultInfo(v *state.View, job *state.Job, result string) (FileInfo, error) 
 		return FileInfo{}, err
 	}
 	if err == nil {
-		for _, o := range results.Recorded() {
+		private, err := s.cfg.Jobs.PrivateFor(v, p, job)
+		if err != nil {
+			return FileInfo{}, err
+		}
+		if isMember && private.IsIn(result) {
+			return FileInfo{}, notFound
+		}
+		for _, o := range private.Shared(results).Recorded() {
 			if o.Id != id {
 				continue
 			}
@@ -415,7 +423,7 @@ func resultInfo(v *state.View, job *state.Job, result string) (FileInfo, error) 
 	}
 
 	for _, l := range a.GetFacts().GetLogs() {
-		if l.Name == result {
+		if l.Name == result && (!jobs.IsPrivateLog(a, l) || s.cfg.Jobs.ReadsPrivate(p, auth.Job(job))) {
 			return FileInfo{SHA256: l.Sha256, Size: l.Size, Name: l.Name, Job: job.Id, Result: result}, nil
 		}
 	}

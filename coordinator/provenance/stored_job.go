@@ -27,6 +27,9 @@ func (s *Service) readStoredJob(v *state.View, p auth.Principal, id string) (*st
 		return nil, err
 	}
 	attempts, err := v.Attempts(id)
+	for i, a := range attempts {
+		attempts[i] = job.SharedAttempt(a)
+	}
 	return &storedJob{job: job, attempts: attempts, caller: p, project: new(Project)}, err
 }
 

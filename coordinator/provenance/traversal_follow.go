@@ -91,8 +91,12 @@ func (t *traversal) followResults(s step, j *seenJob) error {
 	if err != nil {
 		return err
 	}
-	outputs := results.Recorded()
-	used, err := t.view.UsedResults(s.name, len(outputs))
+	private, err := t.service.cfg.Jobs.PrivateFor(t.view, t.caller, j.job)
+	if err != nil {
+		return err
+	}
+	outputs := private.Shared(results).Recorded()
+	used, err := t.view.UsedResults(s.name, len(results.Recorded()))
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/meter"
 	"consort/shared/prov"
@@ -43,12 +44,14 @@ func (r *Report) addRemark(what, detail string) {
 // evidence is everything that Verify reads from the state.
 type evidence struct {
 	*storedJob
-	cluster     string
-	parts       []*state.ManifestPart // of the committed attempt
-	fragments   []*siteFragment
-	retractions []retractionNote
-	hidden      map[string]bool // the entities of the inputs that the caller may not know
-	request     string          // see siteapi.Lease.RequestHash
+	cluster      string
+	parts        []*state.ManifestPart // of the committed attempt
+	fragments    []*siteFragment
+	retractions  []retractionNote
+	private      *jobs.Private // the outputs that the caller may not know
+	readsPrivate bool
+	hidden       map[string]bool // the entities of the inputs that the caller may not know
+	request      string          // see siteapi.Lease.RequestHash
 }
 
 // retractionNote is a remark about a retracted file.
@@ -147,6 +150,10 @@ func (s *Service) readEvidence(v *state.View, p auth.Principal, id string) (*evi
 		return nil, err
 	}
 	e := &evidence{storedJob: stored, hidden: map[string]bool{}}
+	e.readsPrivate = s.cfg.Jobs.ReadsPrivate(p, auth.Job(stored.job.Job))
+	if e.private, err = s.cfg.Jobs.PrivateFor(v, p, stored.job.Job); err != nil {
+		return nil, err
+	}
 	e.cluster, _ = v.Cluster()
 	code, err := v.Definition(stored.job.Job.Definition, stored.job.DefinitionVersion)
 	if err != nil {
@@ -303,7 +310,8 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence, manife
 	}
 	for _, a := range e.attempts {
 		for _, l := range a.GetFacts().GetLogs() {
-			files = append(files, storedFile{what: fmt.Sprintf("attempt %d: %s", a.Epoch, l.Name), sha: l.Sha256})
+			isHidden := !e.readsPrivate && jobs.IsPrivateLog(a, l)
+			files = append(files, storedFile{fmt.Sprintf("attempt %d: %s", a.Epoch, l.Name), l.Sha256, isHidden})
 		}
 	}
 
@@ -314,7 +322,7 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence, manife
 	members := map[string][]storedFile{}
 	for _, part := range e.parts {
 		for _, f := range part.Files {
-			if !f.IsFolder() {
+			if !f.IsFolder() && !e.private.Has(f) {
 				members[f.Output] = append(members[f.Output], storedFile{what: f.Path, sha: f.Sha256})
 			}
 		}
@@ -330,7 +338,7 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence, manife
 	}
 	var results Report
 	if e.job.Results != nil {
-		for _, o := range e.job.Results.Outputs {
+		for _, o := range e.private.Shared(e.job.Results).Outputs {
 			if err := s.checkResultFiles(ctx, &results, "result "+o.Id, o, members[o.Id]); err != nil {
 				return err
 			}

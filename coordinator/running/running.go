@@ -115,6 +115,9 @@ func (s *Service) newRequest(p auth.Principal, j *jobs.Job, about, file string) 
 	if file != "" {
 		file = path.Clean(strings.Clone(file))
 	}
+	if about == siteapi.AboutSnapshot && j.HidesRunningFile(file) {
+		return request{}, errPrivate
+	}
 
 	account := p.Owner()
 	if account == "" {
@@ -134,6 +137,8 @@ func (s *Service) checkJob(p auth.Principal, j *jobs.Job, about string) error {
 		return refuse(ErrUnavailable, "the job is not running at the moment: it is %s", j.Phase)
 	case about == siteapi.AboutUse || j.Definition == nil:
 		return nil
+	case j.HidesRunningFiles():
+		return refuse(ErrUnavailable, "the job has secrets, so its files are shared with you only after it has ended")
 	}
 
 	where := "at the site " + j.Attempt.GetSite()
@@ -181,7 +186,9 @@ func (s *Service) Files(ctx context.Context, p auth.Principal, j *jobs.Job, dire
 	}
 	list := &userapi.RunningFiles{Files: []userapi.RunningFile{}, More: answer.More}
 	for _, f := range answer.Files {
-		list.Files = append(list.Files, userapi.RunningFile(f))
+		if !j.HidesRunningFile(f.Path) {
+			list.Files = append(list.Files, userapi.RunningFile(f))
+		}
 	}
 	return list, nil
 }

@@ -78,8 +78,14 @@ func (s *Service) Find(ctx context.Context, j *jobs.Job, sha256 string) (Snapsho
 		return Snapshot{}, errExpired
 	}
 	q := siteapi.JobQuestion{Attempt: siteapi.AttemptRef{Job: j.Id}, WithoutStaying: !j.AllowsTransfers()}
-	return s.find(ctx, wish{Request: request{Question: q}, SHA256: sha256})
+	snapshot, err := s.find(ctx, wish{Request: request{Question: q}, SHA256: sha256})
+	if err == nil && j.HidesRunningFile(snapshot.Path) {
+		return Snapshot{}, errExpired
+	}
+	return snapshot, err
 }
+
+var errPrivate = refuse(ErrNoFile, "hidden files are not shared with you")
 
 var errExpired = refuse(ErrNoFile, "this snapshot has expired; load the job's page again")
 

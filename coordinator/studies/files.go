@@ -82,7 +82,7 @@ func (s *Service) takeResults(
 		}
 		for _, f := range part.Files {
 			o := j.Output(f.Output)
-			if o != nil && (maySend || !o.Stay.IsUnsent()) && wanted.take(f.Sha256, f.Size) && !isTaken[o.Id] {
+			if o != nil && !j.Private.Has(f) && (maySend || !o.Stay.IsUnsent()) && wanted.take(f.Sha256, f.Size) && !isTaken[o.Id] {
 				unsent, isTaken[o.Id] = append(unsent, jobs.Unsent(j.Id, o)...), true
 			}
 		}

@@ -245,8 +245,9 @@ func (r *record) complete(v *state.View, before *record) error {
 		if err != nil {
 			return err
 		}
-		files := make([]userapi.RecordFile, len(part.Files))
-		for i, f := range part.Files {
+		shared := slices.DeleteFunc(part.Files, r.job.Private.Has)
+		files := make([]userapi.RecordFile, len(shared))
+		for i, f := range shared {
 			files[i] = userapi.RecordFile{Output: f.Output, Path: f.Path, SHA256: f.Sha256, Size: f.Size, ContentType: f.ContentType}
 		}
 		r.Results = append(r.Results, files)
@@ -322,6 +323,9 @@ func (r *record) addSignature(v *state.View) error {
 	stored, err := v.Fragment(r.ran.Id, r.ran.ResultsEpoch)
 	if err != nil || stored == nil || r.Redacted || len(r.ran.Hidden.Inputs)+len(r.job.Hidden.Inputs) > 0 {
 		return err
+	}
+	if hasPrivate, err := r.ran.HasPrivate(v); err != nil || hasPrivate || r.job.Private != nil {
+		return err // it covers the files that the caller does not get
 	}
 	if !ids.IsScript(r.Code) && !r.service.Guard.MayReadVersion(r.caller, r.code.Name, r.code.Version) {
 		return nil // it has the command

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
@@ -60,6 +61,7 @@ type Row struct {
 	failureID  string
 	failedBy   string // the job or sweep whose failure is the only cause
 	stored     *state.SweepRow
+	shared     *atomic.Pointer[Row] // see sharedRow; nil if it has no job
 }
 
 // HasFailed reports whether a row ended without completing, or waits for its owner.
@@ -80,6 +82,9 @@ func (s *Sheet) Row(i int) *Row {
 		return rowWithoutJob
 	}
 	r := s.rows[i]
+	if s.veil.HidesPrivate() {
+		r = s.sharedRow(r)
+	}
 	if reason := s.veil.Reason(r.Reason, r.failedBy); reason != r.Reason {
 		veiled := *r
 		veiled.Reason = reason
@@ -165,6 +170,7 @@ func readRow(v *state.View, stored *state.SweepRow, codes *definitions.Service) 
 	case stored.Gone:
 		r.Job, r.Reason = "", "its job was deleted"
 	case stored.Job != "":
+		r.shared = new(atomic.Pointer[Row])
 		err = r.readJob(v, codes)
 	case r.Phase == uws.Aborted:
 		r.Reason = "its sweep was aborted"

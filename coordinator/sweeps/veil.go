@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/state"
 	"consort/shared/study"
 )
 
@@ -48,4 +49,24 @@ func (p *plan) textsOf(row int) func(name string) string {
 		}
 		return strings.Join(itemTexts(items), " ")
 	}
+}
+
+// sharedRow returns a row without the private files of its job. The first reader finds that out for all others.
+func (s *Sheet) sharedRow(r *Row) *Row {
+	if r.shared == nil || r.Reason == "" && r.Results == nil {
+		return r
+	}
+	if known := r.shared.Load(); known != nil {
+		return known
+	}
+
+	shared := *r
+	results, reason, err := s.veil.SharedRow(r.Job, &state.Results{Outputs: r.Results, Values: r.Values}, r.Reason)
+	if err != nil {
+		shared.Results, shared.Values, shared.Reason = nil, nil, "its job cannot be read"
+		return &shared
+	}
+	shared.Results, shared.Values, shared.Reason = results.Outputs, results.Values, reason
+	r.shared.Store(&shared)
+	return &shared
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/shared/filelist"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 )
@@ -149,7 +150,7 @@ func (c *Combined) mergeStore(unit Unit, versions []version, submitted map[strin
 	isWritten := map[string]bool{}
 	for _, v := range versions {
 		for p, f := range v.files {
-			isMetadata := IsStoreMark(path.Base(p)) || IsMetadata(path.Base(p))
+			isMetadata := IsStoreMark(path.Base(p)) || filelist.IsMetadata(path.Base(p))
 			if v.task.HasWritten(f) && !(isMetadata && isOutdated(v, p)) {
 				merged[p] = f.SHA256
 				isWritten[p] = true

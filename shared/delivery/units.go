@@ -93,12 +93,6 @@ func IsDataset(has func(name string) bool) bool {
 	return has("table.dat") && has("table.info") || slices.ContainsFunc(storeMarks, has)
 }
 
-// zarrMetadata are the hidden files without which a Zarr store cannot be read.
-var zarrMetadata = []string{".zarray", ".zattrs", ".zgroup", ".zmetadata"}
-
-// IsMetadata reports whether a hidden name belongs to a dataset. Such files travel in both directions like any other.
-func IsMetadata(name string) bool { return slices.Contains(zarrMetadata, name) }
-
 // TableLock is the file that casacore also writes when it only reads a table.
 const TableLock = "table.lock"
 

@@ -17,6 +17,7 @@ import (
 	"consort/cmd/consort/cli/status"
 	"consort/shared/definition"
 	"consort/shared/delivery"
+	"consort/shared/filelist"
 	"consort/shared/shellword"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -159,7 +160,7 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 func isAdviceOnModule(note string) bool { return strings.Contains(note, "--packages current") }
 
 func orInFile(paths []string) string {
-	if slices.ContainsFunc(paths, project.IsHidden) {
+	if slices.ContainsFunc(paths, filelist.IsHidden) {
 		return ""
 	}
 	return ", or list such paths once under \"with\" in the table [run] of " + project.OptionsFile + "."

@@ -70,7 +70,7 @@ func (h *Handlers) listJobs(c *fiber.Ctx) error {
 		return err
 	}
 	list := userapi.JobList{Jobs: []userapi.Summary{}, Next: page.Next, Guest: h.Guard.IsGuest(request.Principal(c))}
-	values, err := h.Jobs.FirstValues(page.Jobs)
+	values, err := h.Jobs.FirstValues(request.Principal(c), page.Jobs)
 	if err != nil {
 		return err
 	}

@@ -258,7 +258,7 @@ func (l *jobList) rows(list []*state.Job) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	returned, err := l.Jobs.FirstValues(list)
+	returned, err := l.Jobs.FirstValues(l.user, list)
 	if err != nil {
 		return nil, err
 	}

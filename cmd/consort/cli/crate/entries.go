@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/packages"
 	"consort/shared/rocrate"
 	"consort/shared/script"
@@ -182,7 +182,7 @@ func (e *Export) describeResult(en *entry, j *userapi.JobRecord, isLarge bool) {
 		en.hasValues = en.hasValues && o != nil && o.Values
 	}
 
-	isUnseen := project.IsHiddenOutput(written) && en.paths == nil
+	isUnseen := filelist.IsHiddenOutput(written) && en.paths == nil
 	switch {
 	case e.OnlyRead && isUnseen && !en.isSubject && !e.isPassedOn[en.SHA256]:
 		en.unlessAdded = hidden

@@ -6,6 +6,7 @@ import (
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
+	"consort/shared/filelist"
 	"consort/shared/script"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -69,7 +70,7 @@ func (u *useFinder) addJob(step int, j *userapi.JobRecord) {
 // of the result's only file, so the command of a script decides.
 func (u *useFinder) namesHidden(j *userapi.JobRecord, result string) bool {
 	names := strings.Split(result, "/")
-	i := slices.IndexFunc(names, project.IsHiddenOutput)
+	i := slices.IndexFunc(names, filelist.IsHiddenOutput)
 	if i < 0 {
 		return false
 	}

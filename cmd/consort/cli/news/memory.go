@@ -88,7 +88,7 @@ func (m *memory) key(topic Topic, item string) string {
 		return shortHash(strings.ReplaceAll(topic.Text+"\n"+item, "../", ""))
 	}
 	p := path.Join(m.place, item)
-	if path.Ext(p) != "" && !project.IsHidden(p) {
+	if path.Ext(p) != "" && !filelist.IsHidden(p) {
 		p = path.Dir(p) + "/*" + path.Ext(p)
 	}
 	return shortHash(p)

@@ -11,6 +11,7 @@ import (
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
+	"consort/shared/filelist"
 	"consort/shared/userapi"
 )
 
@@ -51,7 +52,7 @@ func (s *Script) nameHiddenWithGit(ctx context.Context) {
 		return
 	}
 	tracked, _ := listStaged(ctx, top) // gitState reports errors
-	hidden := slices.DeleteFunc(slices.Sorted(maps.Keys(tracked)), func(p string) bool { return !project.IsHidden(p) })
+	hidden := slices.DeleteFunc(slices.Sorted(maps.Keys(tracked)), func(p string) bool { return !filelist.IsHidden(p) })
 	edited, err := listEdited(ctx, top, hidden)
 	if err != nil {
 		return
@@ -79,7 +80,7 @@ func (s *Script) differsFromCommit(ctx context.Context, top string, paths []stri
 	}
 	for below := range changed {
 		p := s.Origin.Shown(filepath.Join(top, below))
-		isWanted := !s.OnlyNamed && !project.IsHidden(p) && !s.isExcluded(p)
+		isWanted := !s.OnlyNamed && !filelist.IsHidden(p) && !s.isExcluded(p)
 		if isWanted && !s.exists(p) {
 			return true, nil
 		}

@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/cmd/consort/cli/project"
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
 )
@@ -126,7 +126,7 @@ func (s *Script) obey(o sbatch.Option) (isObeyed bool, why string) {
 		if s.Rows.columns != nil && path.IsAbs(o.Value) && !sbatch.IsDevice(o.Value) && !isOfRow {
 			return true, "all rows would write to the same file; put %j (the job id) in the file name"
 		}
-		isWritable := filepath.IsLocal(o.Value) && !project.IsHidden(o.Value) || path.IsAbs(o.Value) && a.Name != "" || o.Value == "/dev/null"
+		isWritable := filepath.IsLocal(o.Value) && !filelist.IsHidden(o.Value) || path.IsAbs(o.Value) && a.Name != "" || o.Value == "/dev/null"
 		return true, cmp.Or(unless(unknown == "", unknown+" is not known, so it cannot be used in the file name"),
 			unless(isWritable, "the file must be in the working directory, or have an absolute path at your own site"))
 	case "requeue", "no-requeue":

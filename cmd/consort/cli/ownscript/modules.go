@@ -9,6 +9,7 @@ import (
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/definition/starter"
+	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
@@ -114,7 +115,7 @@ func (s *Script) isHiddenUnasked(p string) bool {
 		if s.isNamed[part] {
 			return false
 		}
-		if project.IsHidden(path.Base(part)) {
+		if filelist.IsHidden(path.Base(part)) {
 			return true
 		}
 	}

@@ -27,7 +27,7 @@ func (s *Script) readShellWords(context.Context) error {
 
 	for _, word := range shellWord.FindAllStringSubmatch(s.Words[i+1], -1) {
 		p := s.relative(word[0])
-		if project.IsAncestor(p) || project.IsHidden(p) || !s.dir().IsInProject(p) {
+		if project.IsAncestor(p) || filelist.IsHidden(p) || !s.dir().IsInProject(p) {
 			continue
 		}
 		if !strings.ContainsAny(word[0], "/.") && !s.isFile(p) { // it may be prose, or the * of a product

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 )
 
@@ -40,8 +41,8 @@ func spellsHiddenNames(pattern, p string) bool {
 		if strings.HasPrefix(lower, ".git") || strings.HasPrefix(lower, definition.ReservedDir) {
 			return false
 		}
-		spells := func(part string) bool { return IsHidden(part) && IsSpecific(part) && Covers(part, name) }
-		if IsHiddenOutput(name) && !slices.ContainsFunc(strings.Split(pattern, "/"), spells) {
+		spells := func(part string) bool { return filelist.IsHidden(part) && IsSpecific(part) && Covers(part, name) }
+		if filelist.IsHiddenOutput(name) && !slices.ContainsFunc(strings.Split(pattern, "/"), spells) {
 			return false
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
+
+	"consort/shared/filelist"
 )
 
 // Dir is the working directory of a command.
@@ -95,7 +97,7 @@ func (d Dir) Glob(p string) (found []string) {
 	base, pattern := doublestar.SplitPattern(p)
 	matched, _ := fs.Glob(os.DirFS(d.Local(base)), pattern) // most arguments are no patterns
 	for _, below := range matched {
-		if !IsHidden(below) || IsHidden(pattern) {
+		if !filelist.IsHidden(below) || filelist.IsHidden(pattern) {
 			found = append(found, path.Join(base, below))
 		}
 	}

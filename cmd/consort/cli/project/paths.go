@@ -9,12 +9,10 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"consort/shared/delivery"
 	"consort/shared/script"
 )
 
@@ -41,20 +39,6 @@ func WithFolders(p string) iter.Seq[string] {
 		for ; !IsAncestor(p) && p != path.Dir(p) && yield(p); p = path.Dir(p) {
 		}
 	}
-}
-
-func IsHidden(p string) bool {
-	return slices.ContainsFunc(strings.Split(p, "/"), func(name string) bool {
-		return strings.HasPrefix(name, ".") && !IsAncestor(name)
-	})
-}
-
-// IsHiddenOutput is IsHidden, except for the metadata of a dataset.
-func IsHiddenOutput(p string) bool {
-	if delivery.IsMetadata(path.Base(p)) {
-		p = path.Dir(p)
-	}
-	return IsHidden(p)
 }
 
 // Matches reports whether a pattern matches a path or one of its folders. One without "/" matches names at any depth.

@@ -10,6 +10,7 @@ import (
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
+	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 	"consort/shared/script"
 )
@@ -36,7 +37,7 @@ func (o *Origin) Target(dir, stored string) (local, why string) {
 	case isOptionsFile(local):
 		return local, WhyOptions
 	case o.isAsked(p):
-	case project.IsHiddenOutput(p) && !o.Checkpoints.Name(p):
+	case filelist.IsHiddenOutput(p) && !o.Checkpoints.Name(p):
 		return local, WhyHidden
 	case dir == o.Here && project.LevelsUp(p) > o.ProjectLevels && !o.IsNamed(p), o.hasOtherLink(dir, local):
 		return local, WhyOutside
@@ -75,7 +76,7 @@ var afterStem = lazyregexp.New(`^[._\d-][^/]*$`)
 func (o *Origin) isAsked(p string) bool {
 	return slices.ContainsFunc(o.Fetch, func(pattern string) bool {
 		pattern = filepath.ToSlash(pattern)
-		return project.Matches(pattern, p) && (project.IsHidden(pattern) || !project.IsHiddenOutput(p)) && project.LevelsUp(pattern) == project.LevelsUp(p)
+		return project.Matches(pattern, p) && (filelist.IsHidden(pattern) || !filelist.IsHiddenOutput(p)) && project.LevelsUp(pattern) == project.LevelsUp(p)
 	})
 }
 

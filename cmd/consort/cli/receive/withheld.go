@@ -9,6 +9,7 @@ import (
 
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
+	"consort/shared/filelist"
 	"consort/shared/shellword"
 )
 
@@ -31,7 +32,7 @@ func (o *Origin) lacking(ctx context.Context, held []Withheld) (all []Withheld) 
 
 	for _, f := range held {
 		unit := units.Of(f.Path)
-		if dataset := unit.Path; unit.Kind.IsDir() && project.IsHiddenOutput(dataset) == project.IsHiddenOutput(f.Path) {
+		if dataset := unit.Path; unit.Kind.IsDir() && filelist.IsHiddenOutput(dataset) == filelist.IsHiddenOutput(f.Path) {
 			below := filepath.FromSlash(strings.TrimPrefix(f.Path, dataset))
 			all = append(all, Withheld{Local: strings.TrimSuffix(f.Local, below), Path: dataset, Why: f.Why})
 		} else if f.localSHA256 = o.hashOf(ctx, f.Local); f.localSHA256 != f.sha256 {
@@ -68,11 +69,11 @@ var literal = strings.NewReplacer("[", "[[]", "{", "[{]", "}", "[}]", "*", "[*]"
 // widerPattern returns a pattern for a path and others like it: its top directory, or its extension.
 func widerPattern(p string) string {
 	names := strings.Split(p, "/")
-	last := max(project.LevelsUp(p), slices.IndexFunc(names, project.IsHiddenOutput))
+	last := max(project.LevelsUp(p), slices.IndexFunc(names, filelist.IsHiddenOutput))
 	if last < len(names)-1 {
 		return literal(path.Join(names[:last+1]...))
 	}
-	if project.IsHiddenOutput(p) {
+	if filelist.IsHiddenOutput(p) {
 		return path.Join(literal(path.Dir(p)), ".*")
 	}
 	return path.Join(literal(path.Dir(p)), "*"+literal(path.Ext(p)))

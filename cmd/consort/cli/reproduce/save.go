@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"consort/shared/delivery"
+	"consort/shared/filelist"
 	"consort/shared/script"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -117,7 +118,7 @@ func haveCollision(files []lastFile) bool {
 // visibleName changes the hidden names in a path, except those without which a dataset cannot be read.
 func visibleName(p string) string {
 	dir, name := path.Split(p)
-	if delivery.IsMetadata(name) {
+	if filelist.IsMetadata(name) {
 		return visibleName(dir) + name
 	}
 	return strings.ReplaceAll("/"+withOutsideDir(p), "/.", "/~.")[1:]

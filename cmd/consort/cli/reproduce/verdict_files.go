@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/samedata"
 	"consort/shared/definition"
 	"consort/shared/filelist"
@@ -146,7 +145,7 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		case j.Expired || b.SHA256 == "":
 			f = f.with(Different, "the bytes differ; the data are not compared, because the server does not have "+
 				"the new file (use another --name to run again)")
-		case !r.has(a.SHA256) && project.IsHiddenOutput(script.ResultPath("", a.Path)): // such as a cache, which the author has never seen
+		case !r.has(a.SHA256) && filelist.IsHiddenOutput(script.ResultPath("", a.Path)): // such as a cache, which the author has never seen
 			f = f.with(NotCompared, "the bytes differ, but the crate leaves out this hidden file")
 		case !r.has(a.SHA256) && source.Definition.Script != nil && a.Path == source.Definition.Script.Stdout: // often a log
 			f = f.with(NotCompared, "the bytes differ, but the crate leaves out this saved standard output")

@@ -13,6 +13,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"consort/cmd/consort/cli/project"
+	"consort/shared/filelist"
 )
 
 // fromTop returns the path for one that the file has.
@@ -79,7 +80,7 @@ func (r *reader) pathToUpload(written string) ([]string, error) {
 	if _, err := r.fromTop(written); err != nil {
 		return nil, err
 	}
-	if project.IsHidden(filepath.ToSlash(written)) {
+	if filelist.IsHidden(filepath.ToSlash(written)) {
 		return nil, fmt.Errorf("%s is hidden; %s", written, useFlag)
 	}
 
@@ -134,7 +135,7 @@ func (r *reader) resolve(p string) (string, error) {
 	switch {
 	case err != nil || !filepath.IsLocal(inProject):
 		return "", fmt.Errorf("%s leads out of the project; %s", p, useFlag)
-	case project.IsHidden(filepath.ToSlash(inProject)):
+	case filelist.IsHidden(filepath.ToSlash(inProject)):
 		return "", fmt.Errorf("%s is hidden, or leads to a hidden path; %s", p, useFlag)
 	}
 	return resolved, nil
@@ -154,7 +155,7 @@ func (r *reader) checkTree(p string) error {
 	entries, _ := os.ReadDir(resolved) // it may be a file
 	for _, e := range entries {
 		child := path.Join(p, e.Name())
-		if e.Type().IsRegular() || project.IsHiddenOutput(e.Name()) || r.dir.Excludes(r.without, child) {
+		if e.Type().IsRegular() || filelist.IsHiddenOutput(e.Name()) || r.dir.Excludes(r.without, child) {
 			continue
 		}
 		if err := r.checkTree(child); err != nil {

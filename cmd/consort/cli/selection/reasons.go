@@ -8,6 +8,7 @@ import (
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
+	"consort/shared/filelist"
 )
 
 // Reason says why a path is sent or left out.
@@ -141,7 +142,7 @@ func (l *List) Notes(isUsedHere func(p string) bool) news.Notes {
 	notes := maps.Clone(l.remarks)
 	for p, why := range l.leftOut {
 		switch {
-		case why.Message() == "", l.sent[p].Reason.IsNamed(), project.IsHidden(p) && isUsedHere(p):
+		case why.Message() == "", l.sent[p].Reason.IsNamed(), filelist.IsHidden(p) && isUsedHere(p):
 		case path.Base(p) == project.OptionsFile, topics[why].IsOfUpload && isOfCrate(p):
 		case why == Hidden && slices.Contains(toolSettings, path.Base(p)):
 		case why == TooMany || why == TooLarge:

@@ -48,7 +48,7 @@ func (w *walk) whyLeftOut(p string, e fs.DirEntry, isNamed bool) Reason {
 		return OwnRows
 	case ofSweep != "" && !isNamed:
 		return OtherRows
-	case strings.HasPrefix(name, ".") && !delivery.IsMetadata(name):
+	case strings.HasPrefix(name, ".") && !filelist.IsMetadata(name):
 		return Hidden
 	case e.IsDir() && w.Exists(p+"/"+HomeMarker):
 		return Home

@@ -160,7 +160,7 @@ func (w *search) visit(p, resolved string, above []fs.FileInfo) searched {
 // judge gives a file a reason if git tracks it, or one of the user's jobs has produced it as it is.
 func (w *search) judge(resolved string, info fs.FileInfo) File {
 	if w.tracked[gitName(resolved)] {
-		if project.IsHiddenOutput(w.Shown(resolved)) { // behind a link
+		if filelist.IsHiddenOutput(w.Shown(resolved)) { // behind a link
 			return File{}
 		}
 		return File{Info: info, Reason: Tracked}

@@ -3,6 +3,7 @@ package jobpage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -303,7 +304,7 @@ func (v *jobView) addLastLines(ctx context.Context, d *jobData, n *notice, log *
 		return nil
 	}
 	text, err := v.Jobs.OpenLog(ctx, v.user, d.Id, jobs.NewestAttempt, "stderr")
-	if content.IsUnreadable(err) || err == nil && text == nil {
+	if content.IsUnreadable(err) || errors.Is(err, jobs.ErrPrivateLog) || err == nil && text == nil {
 		return nil
 	}
 	if err != nil {

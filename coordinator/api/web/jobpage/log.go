@@ -2,6 +2,7 @@ package jobpage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -51,10 +52,10 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 		l.Status = "This log is damaged or missing on the server."
 		return l, nil
 	}
-	if err != nil {
+	isPrivate := errors.Is(err, jobs.ErrPrivateLog)
+	if err != nil && !isPrivate {
 		return nil, err
 	}
-	defer text.Close()
 	logs := d.Logs()
 	l.DownloadURL = v.path("rest", d.Job.Job.Definition, d.Id, l.Stream)
 	for _, a := range d.attempts {
@@ -72,6 +73,12 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 		}
 		l.Tabs = append(l.Tabs, tab)
 	}
+	if isPrivate {
+		l.Status, l.DownloadURL = "This log can contain a secret of the job, so it is not shared with you.", ""
+		return l, nil
+	}
+
+	defer text.Close()
 	if err := l.read(ctx, text, o); err != nil {
 		return nil, err
 	}
@@ -96,6 +103,9 @@ func (v *jobView) openLog(ctx context.Context, l *logView) (*jobs.LogText, error
 		return text, err
 	}
 	other, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, "stdout")
+	if errors.Is(err, jobs.ErrPrivateLog) {
+		return text, nil
+	}
 	if err != nil || other.Size == 0 {
 		return text, err
 	}
