@@ -57,6 +57,8 @@ type Principal struct {
 	// AtFormerAddress means that the request came to an address of the system from which jobs were imported. There,
 	// everybody can read the jobs that everybody could read in that system.
 	AtFormerAddress bool
+	// Publishes means that the caller will pass the answer on, so it lacks the private files even of the caller's own job.
+	Publishes bool
 }
 
 // Command returns the command with which p changes something.

@@ -32,7 +32,7 @@ const privateNote = "some outputs are not shared with you, because they are hidd
 
 // ReadsPrivate reports whether p, who may read a job or sweep, also gets its private files.
 func (s *Service) ReadsPrivate(p auth.Principal, o auth.Object) bool {
-	return s.cfg.Guard.Allow(p, auth.ReadJob, o.Unshared()) == nil
+	return !p.Publishes && s.cfg.Guard.Allow(p, auth.ReadJob, o.Unshared()) == nil
 }
 
 // Private has the outputs of a job that a reader does not get. The nil Private has none. It must not be changed.

@@ -65,7 +65,7 @@ func (s *Service) MayReadSource(v *state.View, p auth.Principal, j *state.Job, s
 
 // hideSources returns the job as p may see it. It does not change j, which other callers can have, too.
 func (s *Service) hideSources(p auth.Principal, j *Job) (*Job, error) {
-	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j.Job)) == nil && s.readsKeys(p, auth.Job(j.Job)) {
+	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j.Job)) == nil && s.readsKeys(p, auth.Job(j.Job)) && !p.Publishes {
 		return j, nil
 	}
 	hidden := j
@@ -80,18 +80,24 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 	if !s.readsKeys(p, auth.Job(j.Job)) {
 		j = j.WithoutKeys()
 	}
-	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j.Job)) == nil {
+	if s.ReadsSources(p, j.Job) && s.ReadsPrivate(p, auth.Job(j.Job)) {
 		return j, nil
 	}
 	reader := *j
+	if err := s.hidePrivate(v, p, &reader); err != nil {
+		return nil, err
+	}
+	if s.ReadsSources(p, j.Job) {
+		reader.Job = proto.CloneOf(j.Job)
+		s.hideMessage(v, p, reader.Job)
+		return &reader, nil
+	}
+
 	reader.Job, reader.Spec, reader.Hidden.Inputs = proto.CloneOf(j.Job), proto.CloneOf(j.Spec), map[int]*command.Input{}
 	reader.Job = s.veiled(v, p, reader.Job)
 	reader.hidesSources = true
 	reader.Spec.After = nil
 	reader.noTransfers = s.cfg.Guard.Allow(p, auth.SendResults, auth.Job(j.Job)) != nil
-	if err := s.hidePrivate(v, p, &reader); err != nil {
-		return nil, err
-	}
 	for i, in := range j.Spec.Inputs {
 		readable, err := s.MayReadInput(v, p, j.Job, in)
 		if err != nil {

@@ -127,16 +127,19 @@ func (c *Client) Retract(ctx context.Context, r Retract) (already string, err er
 // ProvSAP sends a request to the IVOA provenance service and copies the document to w. Parameters are ID, DEPTH,
 // RESPONSEFORMAT and others. complete is false if the server returned only a part of the result. After an error, w may
 // have a part of the document.
-func (c *Client) ProvSAP(ctx context.Context, parameters url.Values, w io.Writer) (complete bool, err error) {
+func (c *Client) ProvSAP(
+	ctx context.Context, parameters url.Values, w io.Writer,
+) (complete bool, warnings []string, err error) {
 	err = c.do(ctx, &request{
 		method: http.MethodGet, path: "/provsap", query: parameters,
 		consume: func(resp *http.Response) error {
 			complete = resp.Header.Get(OverflowHeader) == ""
+			warnings = headerTexts(resp.Header, WarningHeader)
 			_, err := io.Copy(w, resp.Body)
 			return err
 		},
 	})
-	return complete, err
+	return complete, warnings, err
 }
 
 // ReadURL calls read with the content of a URL from the server, such as that of a result.

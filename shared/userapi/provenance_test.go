@@ -118,12 +118,12 @@ func TestProvSAP(t *testing.T) {
 	}})
 	for id, whole := range map[string]bool{"whole": true, "part": false} {
 		var b bytes.Buffer
-		if complete, err := c.ProvSAP(t.Context(), url.Values{"ID": {id}}, &b); err != nil || complete != whole ||
+		if complete, _, err := c.ProvSAP(t.Context(), url.Values{"ID": {id}}, &b); err != nil || complete != whole ||
 			b.String() != "document" {
 			t.Errorf("%s: %t %v %q", id, complete, err, b.String())
 		}
 	}
-	if _, err := c.ProvSAP(t.Context(), url.Values{"ID": {"none"}}, io.Discard); !IsNotFound(err) {
+	if _, _, err := c.ProvSAP(t.Context(), url.Values{"ID": {"none"}}, io.Discard); !IsNotFound(err) {
 		t.Errorf("%v", err)
 	}
 }

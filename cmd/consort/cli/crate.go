@@ -46,10 +46,11 @@ type crateExport struct {
 	shared *pflag.FlagSet // of both commands
 
 	replace, dryRun, yes bool
+	isForPaper           bool // the command is "consort crate"
 }
 
 func (a *App) crateCommand() *cobra.Command {
-	c := &crateExport{App: a, export: crate.Export{Data: true, OnlyRead: true}}
+	c := &crateExport{App: a, export: crate.Export{Data: true}, isForPaper: true}
 	cmd := command("crate FILE...", "Export figures with everything needed to reproduce them", crateHelp,
 		`  consort crate figure3.pdf
   consort crate figures/*.pdf --to paper.crate.zip --license CC-BY-4.0
@@ -68,7 +69,6 @@ func (a *App) crateCommand() *cobra.Command {
 		"several figures)")
 	flags.BoolVar(&c.replace, "replace", false, "overwrite the file if it exists")
 	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask for a confirmation, except about suspected secrets")
-	flags.BoolVar(&c.export.AllowSecrets, "allow-secrets", false, "include the files that contain a secret, or seem to")
 	return cmd
 }
 
@@ -83,6 +83,7 @@ func (c *crateExport) addFlags(cmd *cobra.Command) {
 	flags.BoolVar(&c.export.Restricted, "restricted", false, "include the source of restricted codes and drafts")
 	flags.StringArrayVar(&c.inputs, "input", nil, "look in this file or `directory` for files that the crate "+
 		"would otherwise lack, such as expired ones; repeatable")
+	flags.BoolVar(&c.export.AllowSecrets, "allow-secrets", false, "include the files that contain a secret, or seem to")
 	flags.BoolVar(&c.dryRun, "dry-run", false, "only list the files that the crate would contain")
 	c.citation.add(flags)
 
@@ -181,7 +182,7 @@ func (c *crateExport) usualName(targets []crate.Target) string {
 	switch {
 	case len(targets) > 1:
 		return filepath.Base(c.export.Project)
-	case c.export.OnlyRead && first.SHA256 != "":
+	case c.isForPaper && first.SHA256 != "":
 		return strings.TrimSuffix(filepath.Base(first.Name), filepath.Ext(first.Name))
 	}
 	return fileNameFor(first.Name, first.ID)
@@ -219,6 +220,9 @@ func (c *crateExport) save(ctx context.Context) error {
 		if err := c.sayReview(ctx, review, err); err != nil {
 			return err
 		}
+		if err := c.confirm(ctx, review); err != nil {
+			return err
+		}
 	}
 
 	err := c.saveDocument(c.file, "RO-CRATE", c.replace, func(to io.Writer) error {
@@ -233,7 +237,7 @@ func (c *crateExport) save(ctx context.Context) error {
 		return c.confirm(ctx, review)
 	})
 
-	if err == nil && c.export.OnlyRead {
+	if err == nil && c.isForPaper {
 		c.notify("Test the crate before you publish it: consort reproduce %s", c.system.quote(c.file))
 	}
 	return err

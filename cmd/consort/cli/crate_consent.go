@@ -16,7 +16,7 @@ import (
 	"consort/cmd/consort/cli/project"
 )
 
-// This file tells an author what a crate would reveal, and asks. "prov export" only tells, because scripts rely on it.
+// This file tells an author what a crate would reveal, and asks. "prov export" asks only about secrets.
 
 // mostListed is the number of lines about one topic, unless the user asks for all with --dry-run.
 const mostListed = 40
@@ -99,7 +99,7 @@ func (c *crateExport) sayReview(ctx context.Context, review *crate.Review, probl
 		c.sayList("Warning: the crate cannot run as it is", review.Obstacles, c.mostLines())
 	}
 
-	if problem != nil && !c.export.OnlyRead && ctx.Err() == nil {
+	if problem != nil && !c.isForPaper && ctx.Err() == nil {
 		c.insist("Warning: the check of the crate has failed: %v", problem)
 		return nil
 	}
@@ -143,9 +143,9 @@ func (a *App) isOwnHome(home string) bool {
 	})
 }
 
-// confirm makes "consort crate" fail unless the author agrees to all that is in doubt.
+// confirm fails unless the author agrees to all that is in doubt.
 func (c *crateExport) confirm(ctx context.Context, review *crate.Review) error {
-	if !c.export.OnlyRead {
+	if review == nil { // sayReview has reported why
 		return nil
 	}
 
@@ -155,7 +155,7 @@ func (c *crateExport) confirm(ctx context.Context, review *crate.Review) error {
 				"--secret NAME.\nIf these are not secrets, add --allow-secrets."}
 	}
 
-	if c.export.HasDoubts(review) && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
+	if c.isForPaper && c.export.HasDoubts(review) && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or confirm with --yes."
 		if len(c.export.Report.Named) > 0 {
 			text += " An older job has signed the names of all its files. To hide those names, run that step again."

@@ -34,7 +34,8 @@ func TestCrateKeepsDetailsForTheDryRun(t *testing.T) {
 	u.ok(in + "seq 999 >data; cp data backup; touch py.typed; " + commitAll + "consort run sh -c 'cat -n data >fig'")
 	u.ok(in+crateOf+"fig", "!identical files", "!empty file")
 	u.ok(in+crateOf+"fig --dry-run", "identical files", "  py.typed\n")
-	u.ok(in+crateOf+"fig --without backup --yes", "a copy of an excluded file")
+	u.ok(in+crateOf+"fig --without backup --yes", "may not run without them: data")
+	u.ok(in+crateOf+"fig --without backup --with data --yes", "!may not run")
 }
 
 func TestCrateAdvisesOnlyRealTargets(t *testing.T) {

@@ -139,10 +139,14 @@ func secretsNeedConsent(u *user) {
 
 	u.want(1, in+crateOf+"fig --yes --quiet", "login.yaml: a password", "run.log: a password", "was not written", "!Betelgeuse42")
 	u.ok("! ls -A ~ | grep -e crate.zip -e .consort-")
-	u.ok(in+export+"fig", "login.yaml: a password", "No job is known to have read these files: notes.md")
+	u.want(1, in+export+"fig", "login.yaml: a password", "was not written")
+	u.want(1, in+export+"fig --to - >/dev/null", "login.yaml: a password", "was not written")
+	u.ok(in + export + "fig --allow-secrets")
+	wantNotInCrate(u, "notes.md")
 	u.ok(in + "echo y | " + crateOf + "fig; " + crateOf + "fig --allow-secrets")
 
-	u.want(1, in+crateOf+"fig --without login.yaml", "under another name: login.yaml as results/")
+	u.ok(in+crateOf+"fig --without login.yaml", "(--without): login.yaml, run.log\n") // the log is a copy
+	wantNotInCrate(u, "Betelgeuse42")
 	u.want(1, in+crateOf+"fig --without loign.yaml --allow-secrets", "--without loign.yaml matches no file", "not confirmed")
 	u.ok(in+crateOf+"fig --without login.yaml --without '*.log'", "may not run")
 	wantNotInCrate(u, "Betelgeuse42")
@@ -239,7 +243,7 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 	u.ok(in+runCrate, "fig: identical", ".cookies: not compared", "leaves out this hidden file", "!different")
 
 	u.ok(in+crateOf+"fig --with .cookies --dry-run", "1-get/.cookies", "1-get/.index", "!1-get/.cache", missing+".cookies, ")
-	u.ok(in+export+"fig --dry-run", "1-get/.cookies", "!never")
+	u.ok(in+export+"fig --dry-run", "!1-get/.cookies", "never downloaded")
 
 	in = enter("rows")
 	u.ok(in + `consort run --name jar --each n=1,2 sh -c 'echo Sad""r$RANDOM$RANDOM >.cookies; echo $0 >r' {n}
@@ -277,8 +281,12 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 		t.Error("with --allow-secrets, the crate lacks query.log")
 	}
 	u.want(1, in+crateOf+"query.log --yes", found, "was not written")
-	u.ok(in+export+"fig", found)
-	u.ok(in+"consort prov export fig --format rocrate --depth all --to ~/lean.zip", "values.json: the value of the secret PW")
+	for flags, says := range map[string]string{
+		"--depth all --data": "(add with --allow-secrets)", "--depth all": "(add with --allow-secrets)", "--data": "the crate lacks",
+	} {
+		u.ok(in+"consort prov export fig --format rocrate --replace --to ~/s.crate.zip "+flags, says)
+		wantNotInCrate(u, "qZxaaLmNwPbT")
+	}
 
 	// The file must not come back as the input of a later step.
 	u.ok(in+"consort run sh -c 'wc -l <query.log >count'; "+crateOf+"count", "may not run without them: query.log",

@@ -60,7 +60,7 @@ func TestLoginInList(t *testing.T) {
 	u.ok(`git init -q ..; echo 'url="http://u:hush@example.org/"' | tee ../uv.lock >../pyproject.toml
 		echo '-i http://u:${TOKEN}@example.org/?token=${TOKEN}' >../requirements.txt; git add ../uv.lock ../*.toml ../*.txt
 		consort -q run --packages none sh -c 'echo 1 >out'`, "key in a URL: ../pyproject.toml, ../uv.lock.")
-	u.ok(export+"out --data", "uv.lock: a URL with a password or key")
+	u.ok(export+"out --with ../uv.lock --allow-secrets", "uv.lock: a URL with a password or key")
 }
 
 func TestLastLineNamesUnusedList(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
 	"consort/shared/rocrate"
+	"consort/shared/userapi"
 )
 
 // Crates sends RO-Crates.
@@ -52,7 +53,9 @@ func (crate *jobCrate) close() {
 func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 	ctx, stop := request.ClientContext(c)
 	defer stop()
-	answer, err := s.Provenance.JobGraphWithFacts(ctx, request.Principal(c), list, id)
+	p := request.Principal(c)
+	p.Publishes = withFiles
+	answer, err := s.Provenance.JobGraphWithFacts(ctx, p, list, id)
 	if err != nil {
 		return err
 	}
@@ -72,6 +75,9 @@ func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 	format, _ := ByName(ROCrate)
 
 	if withFiles {
+		if job.Private != nil {
+			c.Set(userapi.WarningHeader, "the crate lacks the outputs that are hidden files or can contain a secret")
+		}
 		return s.stream(c, format, crate)
 	}
 	defer crate.close()

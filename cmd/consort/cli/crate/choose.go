@@ -51,7 +51,7 @@ func (e *Export) choose(ctx context.Context) error {
 
 	for _, en := range e.entries {
 		if en.isSubject && en.whyNot == withheld {
-			return fmt.Errorf("--without matches %s, which is a result that the crate is meant to reproduce; "+
+			return fmt.Errorf("--without matches %s or a copy of it, but that is a result that the crate is meant to reproduce; "+
 				"keep that file with --with", en.Name)
 		}
 	}
@@ -76,6 +76,22 @@ func (e *Export) decideAll() {
 			en.Name = unseen[en.SHA256].shown()
 		}
 	}
+	e.withholdCopies()
+}
+
+// withholdCopies leaves out the files with the content of an excluded one, which need not be on the disk any more.
+func (e *Export) withholdCopies() {
+	isWithheld := set{}
+	for _, en := range e.entries {
+		if en.whyNot == withheld && en.SHA256 != "" && script.IsDistinctive(en.Size) {
+			isWithheld[en.SHA256] = true
+		}
+	}
+	for _, en := range e.entries {
+		if isWithheld[en.SHA256] && !en.isPrivate() && !e.patterns.keeps(en) {
+			en.whyNot = withheld
+		}
+	}
 }
 
 func (e *Export) decide(en *entry) {
@@ -87,7 +103,7 @@ func (e *Export) decide(en *entry) {
 		en.whyNot = unread
 	case en.project != nil && en.project.script.Seal != nil && study.HasKeys(en.stored):
 		en.whyNot = namedWithKeys
-	case e.secretIn[en.SHA256] != "" && e.OnlyRead && !e.AllowSecrets && !en.isSubject: // Review reports the others
+	case e.secretIn[en.SHA256] != "" && !e.AllowSecrets && !en.isSubject: // Review reports the others
 		en.whyNot = withSecret
 	case en.unlessAdded != "" && !en.isAdded:
 		en.whyNot = en.unlessAdded
@@ -97,7 +113,7 @@ func (e *Export) decide(en *entry) {
 }
 
 func (e *Export) isUnread(f *entry) bool {
-	isAskedFor := f.isAdded || f.isPrerequisite || !e.OnlyRead && (e.Data || f.isCode || e.Files.Path(f.SHA256) != "")
+	isAskedFor := f.isAdded || f.isPrerequisite
 	return !isAskedFor && (f.use == script.NotRead || f.isReplaced && f.use != script.Read)
 }
 

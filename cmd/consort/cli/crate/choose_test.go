@@ -37,7 +37,7 @@ func newExport(t *testing.T, options string, files map[string]string) *Export {
 		}
 	}
 
-	e := &Export{Data: true, OnlyRead: true, Project: top, Dir: filepath.Join(top, "sub")}
+	e := &Export{Data: true, Project: top, Dir: filepath.Join(top, "sub")}
 	e.Files = new(reproduce.Files)
 	e.Hashes = hashindex.Open("", "")
 	for option := range strings.FieldsSeq(options) {
@@ -77,7 +77,9 @@ func TestPatternsChoose(t *testing.T) {
 		{"-hush", "", files{"sub/hush/renamed": content}, withheld},
 		{"-hush", "", files{"deep/hush/renamed": content}, withheld},
 		{"-hush", "", files{"sub/hush/chain.h5": "12 13 15"}, ""},
-		{"-hush", "", files{"sub/hush/copy": content, path: content}, ""},
+		{"-hush", "", files{"sub/hush/copy": content, path: content}, withheld},
+		{"-hush +run/chain.h5", "", files{"sub/hush/copy": content, path: content}, ""},
+		{"-hush +hush/copy", "", files{"sub/hush/copy": content, path: content}, ""},
 
 		{"", hidden, nil, hidden},
 		{"+run", hidden, nil, ""},
@@ -120,7 +122,6 @@ func TestSecretsAreLeftOut(t *testing.T) {
 	}{
 		"although --with names it": {func(*Export, *entry) {}, withSecret},
 		"with --allow-secrets":     {func(e *Export, _ *entry) { e.AllowSecrets = true }, ""},
-		"by prov export":           {func(e *Export, _ *entry) { e.OnlyRead = false }, ""},
 		"as the subject":           {func(_ *Export, en *entry) { en.isSubject = true }, ""},
 	} {
 		e := newExport(t, "+log", nil)
@@ -145,6 +146,21 @@ func TestInputFollowsItsResult(t *testing.T) {
 		e.settle()
 		if input.whyNot != want {
 			t.Errorf("%q: the reason for the input is %q, want %q", options, input.whyNot, want)
+		}
+	}
+}
+
+func TestCopiesOfExcludedFilesAreLeftOut(t *testing.T) {
+	const content = "the referee is wrong"
+	for options, want := range map[string]string{"": "", "-reply": withheld, "-reply +copy": ""} {
+		e := newExport(t, options, nil)
+		copied, tiny := result("copy", "sub/copy", content), result("tiny", "sub/tiny", "1")
+		e.entries = []*entry{copied, tiny, result("reply/a", "sub/reply/a", content), result("reply/b", "sub/reply/b", "1")}
+
+		e.decideAll()
+		if copied.whyNot != want || tiny.whyNot != "" {
+			t.Errorf("%q: the reasons for the copy and the tiny file are %q and %q, want %q and none",
+				options, copied.whyNot, tiny.whyNot, want)
 		}
 	}
 }

@@ -39,8 +39,7 @@ import (
 type Export struct {
 	Data, Packages, AllFiles, Restricted bool // what it gets in addition to codes and records
 
-	OnlyRead      bool // Data means what is fit for publication, not all that the jobs have received and written
-	AllowSecrets  bool // with OnlyRead: keep the outputs in which a site has found a secret
+	AllowSecrets  bool // keep the outputs in which a site has found a secret
 	DryRun        bool // the messages have all details
 	With, Without []string
 	Dir, Project  string // the working directory, and the top of the project
@@ -96,9 +95,7 @@ func (e *Export) Prepare(ctx context.Context, targets []Target, use func() error
 			e.runs[step.ID] = append(e.runs[step.ID], step)
 		}
 	}
-	if e.OnlyRead {
-		e.reportOutdated(ctx, targets)
-	}
+	e.reportOutdated(ctx, targets)
 	return e.prepareFrom(ctx, userapi.StudyQuery{IDs: e.asked, Secrets: true}, targets, use)
 }
 

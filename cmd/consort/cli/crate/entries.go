@@ -184,7 +184,7 @@ func (e *Export) describeResult(en *entry, j *userapi.JobRecord, isLarge bool) {
 
 	isUnseen := filelist.IsHiddenOutput(written) && en.paths == nil
 	switch {
-	case e.OnlyRead && isUnseen && !en.isSubject && !e.isPassedOn[en.SHA256]:
+	case isUnseen && !en.isSubject && !e.isPassedOn[en.SHA256]:
 		en.unlessAdded = hidden
 	case isPrinted && !en.isSubject && !e.isPassedOn[en.SHA256]: // it is often a log
 		en.unlessAdded = printed

@@ -19,7 +19,7 @@ import (
 func (e *Export) locate(ctx context.Context) {
 	sizes := map[int64]bool{}
 	for _, en := range e.entries {
-		isAsked := e.patterns != nil || e.OnlyRead && en.Kind == rocrate.OfResult
+		isAsked := e.patterns != nil || en.Kind == rocrate.OfResult
 		if !isAsked || en.isPrivate() || en.SHA256 == "" {
 			continue
 		}
@@ -32,7 +32,7 @@ func (e *Export) locate(ctx context.Context) {
 		} else { // it can be large, and stays out anyway
 			en.isMoved = e.isGone(en)
 		}
-		if en.isMoved {
+		if en.isMoved || e.Without != nil { // --without also excludes copies
 			sizes[en.Size] = true
 		}
 	}
@@ -57,7 +57,7 @@ func (e *Export) readMatches(ctx context.Context, p *pattern, sizes map[int64]bo
 
 	for _, root := range slices.Compact(roots) {
 		_ = filepath.WalkDir(root, func(local string, _ fs.DirEntry, _ error) error {
-			if name := e.inProject(local)[0]; p.matchesPath(name) {
+			if name := e.inProject(local)[0]; p.matchesPath(name) && (p.isWith || !e.patterns.keeps(named(name))) {
 				if sha, size := e.hashIf(ctx, local, func(size int64) bool { return sizes[size] }); sha != "" {
 					p.contents[contentKey(sha, size, name)] = true
 				}

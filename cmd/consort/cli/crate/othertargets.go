@@ -20,10 +20,6 @@ import (
 // A crate has whole steps. So if one run of make has built a figure and a manuscript, the crate has both, with their sources.
 
 func (e *Export) reportOtherTargets(ctx context.Context) error {
-	if !e.OnlyRead {
-		return nil
-	}
-
 	results := map[int][]*entry{} // by step
 	isWanted := set{}             // by name, because an earlier step can have built another version
 	for _, en := range e.entries {

@@ -13,6 +13,7 @@ import (
 	"consort/shared/config"
 	"consort/shared/delivery"
 	"consort/shared/rocrate"
+	"consort/shared/script"
 )
 
 // pattern is a value of --with or --without.
@@ -67,12 +68,29 @@ func (p *pattern) matches(en *entry) bool {
 	switch {
 	case p.isWith && en.Kind == rocrate.OfPackage:
 		return p.typed == en.Name
-	case slices.ContainsFunc(en.paths, p.matchesPath), en.isMoved && p.contents[contentKey(en.SHA256, en.Size, en.Path)]:
+	case slices.ContainsFunc(en.paths, p.matchesPath), p.matchesContent(en):
 		return true
 	case p.isWith && en.project != nil: // without git, its name can be the path of another file
 		return !p.isLiteral && p.matchesPath(en.Name)
 	}
 	return slices.ContainsFunc(en.names, p.matchesPath)
+}
+
+// matchesContent reports whether the pattern matches a file on the disk that is the moved entry, or of which --without
+// must also exclude the copies.
+func (p *pattern) matchesContent(en *entry) bool {
+	isCompared := en.isMoved || !p.isWith && script.IsDistinctive(en.Size)
+	return isCompared && p.contents[contentKey(en.SHA256, en.Size, en.Path)]
+}
+
+// isExactly reports whether the pattern is the file's own path.
+func (p *pattern) isExactly(en *entry) bool {
+	return slices.Contains(en.paths, p.places[0]) || slices.Contains(en.names, p.places[0])
+}
+
+// keeps reports whether --with has the file's own path.
+func (all patterns) keeps(en *entry) bool {
+	return slices.ContainsFunc(all, func(p *pattern) bool { return p.isWith && p.isExactly(en) })
 }
 
 // adds reports whether --with asks for a file.
@@ -82,19 +100,10 @@ func (all patterns) adds(en *entry) bool {
 
 // excludes reports whether --without matches a file. It wins over --with, unless only --with has the file's own path.
 func (all patterns) excludes(en *entry) bool {
-	var isExcluded, isException bool
-	for _, p := range all {
-		isExact := slices.Contains(en.paths, p.places[0]) || slices.Contains(en.names, p.places[0])
-		switch {
-		case p.isWith:
-			isException = isException || isExact
-		case isExact:
-			return true
-		default:
-			isExcluded = isExcluded || p.matches(en)
-		}
-	}
-	return isExcluded && !isException
+	isKept := all.keeps(en)
+	return slices.ContainsFunc(all, func(p *pattern) bool {
+		return !p.isWith && (p.isExactly(en) || !isKept && p.matches(en))
+	})
 }
 
 // named returns an entry for a file of which only the names are known.

@@ -147,7 +147,7 @@ func (e *Export) listProjects() error {
 			case f.isCode:
 			case !e.Data:
 				f.unlessAdded = noData
-			case e.OnlyRead && f.isProduced && e.isServed[f.SHA256]:
+			case f.isProduced && e.isServed[f.SHA256]:
 				f.unlessAdded = elsewhere
 			}
 			if code.NoFolder && !f.isCode {
@@ -192,7 +192,7 @@ func (e *Export) findDirectories(p *sentProject) {
 	for _, f := range p.files {
 		dir := path.Dir(f.stored)
 		isOfUnusedPackage := f.marksPackage() && dir != "." && !p.directories[dir]
-		if isOfUnusedPackage && !f.isPrivate() && e.OnlyRead {
+		if isOfUnusedPackage && !f.isPrivate() {
 			f.whyNot = unread
 		}
 	}

@@ -97,7 +97,7 @@ func (e *Export) announce() error {
 	e.reportExcluded()
 	e.reportIncluded()
 	e.reportSoftware()
-	if e.OnlyRead && len(e.study.Licences()) == 0 {
+	if len(e.study.Licences()) == 0 {
 		e.Notef("The crate has no licence, so readers may not reuse its files. Choose one with --license, such as CC-BY-4.0.")
 	}
 	return nil
@@ -234,28 +234,22 @@ func (e *Export) reportIncluded() {
 		return en.goesIn() && en.isOwnPackage() && en.Package.Source != "" && (!en.Package.IsStub() || en.isAdded || e.Packages)
 	})
 
-	if e.OnlyRead {
-		isUnknown := func(en *entry) bool {
-			return mayBeRead(en) && en.Size > 0 || e.isInRowDir(en) && !en.isPrivate() && !en.isAdded
-		}
-		e.Report.Unknown = e.namesWhere(isUnknown)
-		e.Report.UnknownToShow = e.namesWhere(func(en *entry) bool { return isUnknown(en) && (e.DryRun || !en.isProduced) })
-		isEmpty := func(f *entry) bool { return mayBeRead(f) && f.Size == 0 && !f.marksPackage() }
-		e.Report.Empty = e.namesWhere(isEmpty)
-		e.Report.EmptyToShow = e.namesWhere(func(f *entry) bool { return isEmpty(f) && (e.DryRun || f.mayHavePrivateName()) })
-		e.Report.Missing = e.namesWhere(func(en *entry) bool {
-			return en.goesIn() && en.Kind == rocrate.OfResult && en.isMoved && !mayBeMissed(en)
-		})
-		current := e.namesWhere(func(en *entry) bool { return en.goesIn() && en.Kind == rocrate.OfResult && !en.isMoved })
-		e.Report.MissingToShow = slices.DeleteFunc(slices.Clone(e.Report.Missing), func(name string) bool {
-			isRebuilt := slices.Contains(current, name)
-			return !e.DryRun && (isRebuilt || status.IsBuildFile(name))
-		})
-	} else if e.Data {
-		sayNames(e.Warnf, "With --data, the crate contains each script's whole directory, so check it before you "+
-			`publish it, or use "consort crate". No job is known to have read these files`,
-			e.namesWhere(func(f *entry) bool { return isExtra(f) && !f.isAdded && f.Size > 0 }))
+	isUnknown := func(en *entry) bool {
+		return mayBeRead(en) && en.Size > 0 || e.isInRowDir(en) && !en.isPrivate() && !en.isAdded
 	}
+	e.Report.Unknown = e.namesWhere(isUnknown)
+	e.Report.UnknownToShow = e.namesWhere(func(en *entry) bool { return isUnknown(en) && (e.DryRun || !en.isProduced) })
+	isEmpty := func(f *entry) bool { return mayBeRead(f) && f.Size == 0 && !f.marksPackage() }
+	e.Report.Empty = e.namesWhere(isEmpty)
+	e.Report.EmptyToShow = e.namesWhere(func(f *entry) bool { return isEmpty(f) && (e.DryRun || f.mayHavePrivateName()) })
+	e.Report.Missing = e.namesWhere(func(en *entry) bool {
+		return en.goesIn() && en.Kind == rocrate.OfResult && en.isMoved && !mayBeMissed(en)
+	})
+	current := e.namesWhere(func(en *entry) bool { return en.goesIn() && en.Kind == rocrate.OfResult && !en.isMoved })
+	e.Report.MissingToShow = slices.DeleteFunc(slices.Clone(e.Report.Missing), func(name string) bool {
+		isRebuilt := slices.Contains(current, name)
+		return !e.DryRun && (isRebuilt || status.IsBuildFile(name))
+	})
 }
 
 // repositories returns the .git directories of which the crate has files.

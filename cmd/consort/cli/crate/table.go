@@ -60,7 +60,7 @@ func (e *Export) writeTable(ctx context.Context, step int, to io.Writer) error {
 		return err
 	} else if hasKeys {
 		return e.writeRecordedTable(step, to, "has a column of keys")
-	} else if e.withoutValues[step] || e.OnlyRead && len(unreceived) > 0 {
+	} else if e.withoutValues[step] || len(unreceived) > 0 {
 		e.reportColumns(&e.study.Steps[step], unreceived)
 		return e.writeRecordedTable(step, to, "has private columns")
 	} else if e.hidesRows(step) {
@@ -86,7 +86,7 @@ func (e *Export) reportColumns(step *userapi.Step, private set) {
 // if it is made for the whole sweep.
 func (e *Export) hidesRows(step int) bool {
 	about := &e.study.Steps[step]
-	return e.OnlyRead && about.Unused > 0 && !slices.Contains(e.asked, definition.SweepScheme+about.ID)
+	return about.Unused > 0 && !slices.Contains(e.asked, definition.SweepScheme+about.ID)
 }
 
 // addFields adds the names of what a job has received and returned.

@@ -1,0 +1,117 @@
+package scripttest
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+	"testing"
+
+	"consort/coordinator/coordtest"
+	"consort/shared/userapi"
+)
+
+// leakyScript writes plantedKey, which is its secret, into all that a job can bring back. It fails with the argument 2.
+const leakyScript = `echo "login $PW" | tee query.log; mkdir -p plots .jar
+	echo PLAN""TED cookie | tee .cookies >.jar/c; echo figure | tee fig >plots/a
+	echo "{\"who\": \"$PW\"}" >values.json
+	if [ "$1" = 2 ]; then echo "wrong password $PW" >&2; exit 1; fi`
+
+// resultPaths can give the files of a job, or their hashes.
+const resultPaths = `/rest/LIST/JOB/results /rest/LIST/JOB/results/files /rest/LIST/JOB/results/values
+	/rest/LIST/JOB/results/files/query.log /rest/LIST/JOB/results/files/.cookies /rest/LIST/JOB/results/files/.jar/c
+	/rest/LIST/JOB/stdout /rest/LIST/JOB/stderr /rest/LIST/JOB/error /rest/LIST/JOB/results/stdout
+	/api/v1/jobs/JOB/logs/stdout /api/v1/jobs/JOB/logs/stderr /api/v1/jobs/JOB/results/files
+	/api/v1/jobs/JOB/results/files/members /api/v1/jobs/JOB/results/files/tar
+	/api/v1/jobs/JOB/results/values /jobs/JOB?log=stdout /jobs/JOB?show=values /jobs/JOB?show=files
+	/provsap?ID=job:JOB&RESPONSEFORMAT=RO-CRATE&DATA=1 /provsap?ID=job:JOB&DIRECTION=FORTH&DEPTH=ALL
+	/provsap?ID=ent:JOB/files/query.log /api/v1/provenance/study/jobs?id=JOB`
+
+func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
+	f := newFederation(t)
+	f.allow("--scripts --key " + f.alice.ok("consort key"))
+	f.alice.until("consort run --dry-run true")
+	f.alice.ok("cat >a.sh <<'END'\n" + leakyScript + "\nEND")
+	const run = "PW=" + plantedKey + "-word consort run -q --secret PW "
+	single := f.alice.ok(run + "--detach a.sh 1")
+	f.alice.ok("consort job wait " + single + "; ! " + run + "--name s --each n=1,2 a.sh {n}")
+	copied := f.alice.ok("consort run -q --detach sh -c 'wc -l <$0 >n' consort:" + single + "/files/query.log")
+	gathered := f.alice.ok("consort run -q --detach --partial sh -c 'ls $0 >n' sweep:s/files")
+
+	var sweep userapi.Sweep
+	var page userapi.SweepRows
+	if err := json.Unmarshal([]byte(f.alice.ok("consort sweep share s --user bob >&2; consort sweep show s -o json")), &sweep); err != nil {
+		t.Fatal(err)
+	}
+	f.JSON(coordtest.Alice, "/api/v1/sweeps/"+sweep.ID+"/rows", &page)
+	jobs := []string{single, page.Rows[0].Job, page.Rows[1].Job}
+	for _, job := range []string{single, copied, gathered} {
+		f.alice.ok("consort job wait " + job + "; consort job share --user bob " + job)
+	}
+
+	paths := f.pathsAbout(sweep, jobs)
+	for _, job := range jobs {
+		values := strings.NewReplacer("JOB", job, "LIST", f.View(job).Definition)
+		for path := range strings.FieldsSeq(values.Replace(resultPaths)) {
+			paths[path] = true
+		}
+	}
+	for _, job := range []string{copied, gathered} {
+		for _, in := range f.View(job).Inputs {
+			paths[in.URL] = true
+			if a := f.Do(coordtest.Request{Method: http.MethodGet, Path: in.URL, Token: coordtest.Alice}); !strings.Contains(a.Text(), plantedKey) {
+				t.Errorf("%s gives its owner the status %d, want the private file", in.URL, a.Status)
+			}
+		}
+	}
+	hash := f.alice.ok(`echo "login ` + plantedKey + `-word" | sha256sum | cut -c1-64`) // of query.log and stdout
+	for path := range paths {
+		a := f.Do(coordtest.Request{Method: http.MethodGet, Path: path, Token: coordtest.Bob})
+		wantNoKeyIn(t, path, a.Body)
+		if a.Status >= 500 || strings.Contains(a.Text(), hash) {
+			t.Errorf("%s: got the status %d, want no error of the server, and no hash of a private file:\n%s", path, a.Status, a.Body)
+		}
+	}
+
+	f.alice.ok("consort job results get -d all "+single+"; consort job logs "+single+"; cat all/*/query.log all/query.log || true", plantedKey)
+	f.bob.ok("consort job show "+single+"; consort job results get -d got "+single+"; consort sweep results get alice:s -d rows || true"+
+		"; ! grep -r "+plantedKey+" got rows; find got rows", "not shared with you", "plots/a", "!query.log", "!.cookies")
+	f.bob.want(1, "consort job logs "+single, "can contain a secret")
+	f.bob.ok("consort prov export --format rocrate --depth all --data --to - "+single+" >s.zip; python3 -m zipfile -e s.zip s; "+
+		"! grep -r "+plantedKey+" s; find s", "plots/a")
+
+	f.allow("--scripts --key " + f.bob.ok("consort key"))
+	f.bob.until("consort run --dry-run true")
+	const read = "mkdir -p own; cd own; consort run sh -c 'cp -r $0 copy' consort:"
+	for _, result := range []string{"/files", "/result", "/files/query.log", "/files/.jar", "/values"} {
+		f.bob.ok("! ("+read+single+result+")", "not shared with you")
+	}
+	f.bob.ok(read + single + "/files/plots; test -f copy/a")
+
+	link := f.alice.ok("consort job share " + single + " --link 2>/dev/null")
+	files := f.View(single).URL + "/results/files/"
+	f.anonymous.ok("curl -fsSLc jar '"+link+"'; curl -sb jar "+files+"fig "+files+".cookies "+files+"query.log", "figure", "!"+plantedKey)
+}
+
+func TestOtherReadersOfRunningJob(t *testing.T) {
+	f := newFederation(t)
+	f.allow("--scripts --key " + f.alice.ok("consort key"))
+	f.alice.until("consort run --dry-run true")
+	f.alice.ok(`echo 'echo PLAN""TED $PW | tee .cookies; echo figure >fig; exec tail -f /dev/null' >a.sh`)
+
+	for flags, hasSecret := range map[string]bool{"": false, "--secret PW": true} {
+		job := f.alice.ok("PW=Betelgeuse consort run -q --detach " + flags + " a.sh")
+		f.alice.ok("consort job share --user bob " + job)
+		f.alice.until("consort job files " + job + " | grep -q fig")
+		f.alice.ok("consort job files --to - "+job+" .cookies", plantedKey)
+
+		f.bob.ok("! consort job files --to - "+job+" .cookies", "!"+plantedKey)
+		if hasSecret {
+			f.bob.want(1, "consort job files "+job, "only after it has ended")
+			f.bob.want(1, "consort job logs "+job, "can contain a secret")
+			f.wantNoKey(coordtest.Bob, "/jobs/"+job)
+		} else {
+			f.bob.ok("consort job files "+job, "fig", "!.cookies")
+		}
+		f.alice.ok("consort job abort " + job)
+	}
+}
