@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/fileaccess"
 	"consort/shared/script"
 )
 
@@ -142,7 +143,7 @@ func mirrorDir(original, mirror string) error {
 	if err != nil || isRealDir(mirror) {
 		return err
 	}
-	defer copyAccess(info, mirror)
+	defer fileaccess.Copy(original, info, mirror)
 	return os.Mkdir(mirror, 0o700)
 }
 

@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"reflect"
 	"time"
 
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
+	"consort/shared/fileaccess"
 	"consort/shared/filestamp"
 )
 
@@ -56,7 +56,7 @@ func copyFile(from, to string) error {
 	}
 	defer os.Remove(copied.Name())
 	_, err = io.Copy(copied, source)
-	copyAccess(info, copied.Name())
+	fileaccess.Copy(from, info, copied.Name())
 	if err := errors.Join(err, copied.Sync(), copied.Close()); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func moveEntries(from, to string, info fs.FileInfo) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
-	copyAccess(info, to)
+	fileaccess.Copy(from, info, to)
 	for _, e := range entries {
 		if err := moveTree(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
 			return err
@@ -136,16 +136,4 @@ func isRealDir(path string) bool {
 func IsGone(path string) bool {
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist)
-}
-
-// copyAccess gives a path the group and the mode of another one. If the user is not in that group, the path's own group
-// and all others get only the rights that both had. Errors are ignored, because not all file systems have modes.
-func copyAccess(from fs.FileInfo, to string) {
-	mode := from.Mode()&(fs.ModePerm|fs.ModeSetgid) | 0o200
-	group := reflect.Indirect(reflect.ValueOf(from.Sys())).FieldByName("Gid") // Windows has none
-	if group.IsValid() && os.Chown(to, -1, int(group.Uint())) != nil {
-		both := mode & (mode >> 3) & 0o007
-		mode = mode&^0o077 | both<<3 | both
-	}
-	_ = os.Chmod(to, mode)
 }

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"consort/shared/definition"
+	"consort/shared/fileaccess"
 )
 
 // This file builds the new version of each unit in a staging directory, which has the same layout as Dir.
@@ -87,6 +89,12 @@ func (r *run) stage(plan []Action) error {
 		}
 		needed = append(needed, a.toFetch()...)
 	}
+	if len(needed) > 0 || slices.ContainsFunc(plan, func(a Action) bool { return len(a.toCopy()) > 0 }) {
+		// A staged file can replace a private one, or one in a private directory.
+		if err := os.Mkdir(r.staging(), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
 	if err := r.fetch(needed); err != nil {
 		return err
 	}
@@ -154,8 +162,8 @@ func (r *run) copyShared(p string) error {
 	return os.Rename(copied, to)
 }
 
-// setModesAndTimes prepares the staged version of a unit. A path keeps its mode and its group, and a new path gets
-// those of the unit.
+// setModesAndTimes prepares the staged version of a unit. A path keeps its access, and a new path gets that of the
+// unit.
 func (r *run) setModesAndTimes(a Action) {
 	for _, p := range slices.Concat(a.toFetch(), a.toCopy()) {
 		staged := r.staged(p)
@@ -166,12 +174,14 @@ func (r *run) setModesAndTimes(a Action) {
 			continue
 		}
 
-		old, err := os.Stat(r.local(p))
+		model := r.local(p)
+		old, err := os.Stat(model)
 		if err != nil && a.Kind != Single {
-			old, err = r.accessInUnit(a, p)
+			model = r.modelInUnit(a, p)
+			old, err = os.Stat(model)
 		}
 		if err == nil && (old.Mode().IsRegular() || old.IsDir()) && old.IsDir() == isRealDir(staged) {
-			copyAccess(old, staged)
+			fileaccess.Copy(model, old, staged)
 			if r.isLinkOutOfDir(a, p) { // the directories of its target may be private
 				_ = os.Chmod(staged, old.Mode()&0o700|0o200)
 			}
@@ -192,14 +202,14 @@ func (r *run) isLinkOutOfDir(a Action, p string) bool {
 	return !strings.HasPrefix(WithoutLinks(r.local(p)), WithoutLinks(r.Dir)+string(filepath.Separator))
 }
 
-// accessInUnit describes an existing directory or file of a unit, whose mode and group a new one gets.
-func (r *run) accessInUnit(a Action, p string) (fs.FileInfo, error) {
+// modelInUnit returns an existing directory or file of a unit, whose access a new one gets, or "".
+func (r *run) modelInUnit(a Action, p string) string {
 	for _, existing := range [][]string{a.Same, a.Changed} {
 		if i := slices.IndexFunc(existing, func(other string) bool { return r.result.isDir(other) == r.result.isDir(p) }); i >= 0 {
-			return os.Stat(r.local(existing[i]))
+			return r.local(existing[i])
 		}
 	}
-	return nil, fs.ErrNotExist
+	return ""
 }
 
 // touch gives identical outputs their new times, as a local run would have done.

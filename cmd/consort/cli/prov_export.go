@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/atomicfile"
 	"consort/shared/definition"
 	"consort/shared/userapi"
 )
@@ -279,14 +280,5 @@ func writeDocumentFile(name string, replace bool, write func(io.Writer) error) e
 	if _, err := os.Lstat(name); err == nil && !replace {
 		return &advice{fmt.Errorf("%s already exists", name), "Name another file with --to, or overwrite it with --replace."}
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), ".consort-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	err = write(f)
-	if err = errors.Join(err, f.Chmod(0o644), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
+	return atomicfile.Replace(name, write)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/atomicfile"
 	"consort/shared/config"
 	"consort/shared/userapi"
 )
@@ -117,16 +118,7 @@ func (a *App) getTable(ctx context.Context, c *userapi.Client, name string, q us
 		out, closeOut := a.rawOutput()
 		return errors.Join(write(out), closeOut())
 	}
-
-	part, err := os.Create(path + ".part")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(part.Name())
-	if err := errors.Join(write(part), part.Close()); err != nil {
-		return err
-	}
-	return os.Rename(part.Name(), path)
+	return atomicfile.Replace(path, write)
 }
 
 func (a *App) sweepResultsCommand() *cobra.Command {

@@ -5,6 +5,7 @@ import math
 import os
 import pydoc
 import signal
+import struct
 import subprocess
 import sys
 import threading
@@ -207,6 +208,28 @@ def test_collection(c):
     assert Path("here/out/000002.dat").read_text() == "mine"
     assert (files.save("here", replace=True) / "out/000002.dat").read_text() == "000002\n"
     assert files["out/000001.dat"].save("here/out/000002.dat").read_text() == "000001\n"
+
+
+@pytest.mark.skipif(not hasattr(os, "setxattr"), reason="needs the ACLs of Linux")
+def test_replaced_file_keeps_its_access(c):
+    def readable_by(user):  # as after: chmod 600; setfacl -m u:USER:r
+        entries = [(1, 6, -1), (2, 4, user), (4, 0, -1), (16, 4, -1), (32, 0, -1)]
+        return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+
+    acl, result = "system.posix_acl_access", c["probe"]()["answer"]
+    Path("shared").mkdir()
+    with_acl, without = Path("shared/with"), Path("shared/without")
+    for path in with_acl, without:
+        path.write_text("old")
+        path.chmod(0o640)
+    os.setxattr(with_acl, acl, readable_by(4711))
+    os.setxattr("shared", "system.posix_acl_default", readable_by(4712))
+
+    for path in with_acl, without:
+        assert result.save(path).read_text() != "old"
+        assert path.stat().st_mode & 0o777 == 0o640
+    assert os.getxattr(with_acl, acl) == readable_by(4711)
+    assert acl not in os.listxattr(without)
 
 
 def publish(version, script):

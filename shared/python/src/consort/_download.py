@@ -10,7 +10,7 @@ from typing import BinaryIO
 
 import requests
 
-from . import _system
+from . import _access, _system
 from ._errors import ConsortError, Damaged, printable
 from ._files import Content
 from ._http import Connection, Json, Temporary
@@ -56,12 +56,16 @@ def save(connection: Connection, target: str, file: Json, path: Path, replace: b
         raise FileExistsError(printable(f"{path} exists with other content; use replace=True or another directory"))
     path.parent.mkdir(parents=True, exist_ok=True)
     part = part_path(path, file["sha256"])
+    mode = 0o600 if os.path.lexists(path) else 0o666  # the file that it replaces may be private
     try:
-        with open(os.open(part, os.O_RDWR | os.O_CREAT | getattr(os, "O_BINARY", 0), 0o666), "r+b") as out:
+        with open(os.open(part, os.O_RDWR | os.O_CREAT | getattr(os, "O_BINARY", 0), mode), "r+b") as out:
+            if mode == 0o600:
+                _access.set_mode(part, mode)  # an earlier download may have created it
             fetch(connection, target, file, out)
     except Damaged:
         part.unlink()
         raise
+    _access.copy(path, part)
     part.replace(path)
 
 

@@ -1,6 +1,6 @@
 //go:build unix
 
-package delivery
+package fileaccess
 
 import (
 	"io/fs"
@@ -26,7 +26,7 @@ func TestOwnGroupGetsNoRightsOfAnother(t *testing.T) {
 		if err := os.WriteFile(copied, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		copyAccess(foreignFile{mode: mode}, copied)
+		Copy(copied, foreignFile{mode: mode}, copied)
 
 		info, err := os.Stat(copied)
 		if err != nil {
