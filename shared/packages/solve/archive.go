@@ -117,15 +117,18 @@ func (p *Project) packSources(ctx context.Context, source string) (pkg packages.
 
 	name := filepath.Base(withoutLogins(source))
 	p.notef("Packing the sources of %s.", name)
+	work := workCopy{root: filepath.Join(p.realPath(dir), "copy"), maxCopied: copiedForArchive}
 	if repository.MatchString(source) {
-		if source, err = p.checkOut(ctx, source, filepath.Join(dir, "checkout")); err != nil {
-			return pkg, err
-		}
+		source, err = p.checkOut(ctx, source, filepath.Join(dir, "checkout"))
+	} else {
+		work.isLeftOut, err = p.withheldFrom(ctx, p.realPath(source))
+	}
+	if err != nil {
+		return pkg, err
 	}
 	original := p.realPath(source)
-	work := workCopy{root: filepath.Join(p.realPath(dir), "copy"), isLeftOut: p.withheldIn(original)}
 	for _, needed := range []string{"pyproject.toml", "setup.py", "setup.cfg"} {
-		if file := filepath.Join(original, needed); exists(file) && work.isLeftOut(file) {
+		if file := filepath.Join(original, needed); exists(file) && work.isLeftOut != nil && work.isLeftOut(file) {
 			return pkg, fmt.Errorf("%s has compiled code, and the site needs its %s to build it; upload that file", name, needed)
 		}
 	}

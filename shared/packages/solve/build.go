@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"consort/shared/packages"
@@ -111,7 +110,10 @@ func (p *Project) buildWheel(
 	isFolder := info != nil && info.IsDir()
 	original := p.realPath(source)
 	if isFolder {
-		work := workCopy{root: filepath.Join(p.realPath(dir), "copy")}
+		work := workCopy{root: filepath.Join(p.realPath(dir), "copy"), maxCopied: copiedForWheel}
+		if work.isLeftOut, err = p.withheldFrom(ctx, original); err != nil {
+			return pkg, err
+		}
 		if err := p.copyFolders(ctx, work, original); err != nil {
 			return pkg, err
 		}
@@ -128,7 +130,11 @@ func (p *Project) buildWheel(
 		}
 		isCompiled := strings.Contains(err.Error(), noCompiler) || hasCompiledSources(source)
 		if !isCompiled {
-			return pkg, p.cannotBuild(name, err)
+			failure := p.cannotBuild(name, err)
+			if isFolder && p.WithheldFrom != nil {
+				failure.words += "\nThe build sees only files that would be uploaded. Add a hidden or ignored one with --with."
+			}
+			return pkg, failure
 		}
 	}
 	built, _ := fs.Glob(os.DirFS(dir), "*-none-any.whl") // the pattern is valid
@@ -147,32 +153,12 @@ func (p *Project) buildWheel(
 		return pkg, err
 	}
 	if isFolder && why == forList {
-		p.warnOfWithheld(pkg, original)
 		sums := map[string]string{} // with the files that the build has written
 		if hashTree(source, "", nil, sums) != nil || !hasOnly(p.Path(pkg), sums) {
 			pkg.Source = alwaysBuilt
 		}
 	}
 	return p.asWheel(ctx, e, pkg)
-}
-
-// warnOfWithheld does not leave such files out, because stored locks have wheels with them.
-func (p *Project) warnOfWithheld(wheel packages.Package, dir string) {
-	files, _ := readWheel(p.Path(wheel)) // it was just written
-	l := &layout{dir: dir, wheel: files, sources: listSources(dir, dir)}
-	isWithheld := p.withheldIn(dir)
-	isSent := func(source string) bool { return !isWithheld(filepath.Join(dir, source)) }
-	var names []string
-	for name := range files {
-		if found := l.originals(name); found != nil && !slices.ContainsFunc(found, isSent) && !versionFile.MatchString(name) {
-			names = append(names, found[0])
-		}
-	}
-	if names != nil {
-		slices.Sort(names)
-		p.warnf("Warning: the wheel %s is uploaded with files that you leave out of the job: %s. To keep them private, "+
-			"list the package with -e, or move them out of it.", wheel.File, strings.Join(names, ", "))
-	}
 }
 
 // hasEggInfo reports whether setuptools has a list of files from an earlier build. A locked wheel may depend on it.

@@ -86,7 +86,7 @@ func (p *Project) loadEditable(ctx context.Context, e *packages.Environment, dir
 	}
 	own := new(editable)
 	text, _ := os.ReadFile(record()) // or it is built again
-	if p.update == nil && json.Unmarshal(text, own) == nil && p.isIntact(own, dir) {
+	if p.update == nil && json.Unmarshal(text, own) == nil && p.isIntact(ctx, own, dir) {
 		return own, nil
 	}
 
@@ -110,14 +110,20 @@ func (p *Project) loadEditable(ctx context.Context, e *packages.Environment, dir
 	return own, atomicfile.Write(record(), text, 0o600)
 }
 
-func (p *Project) isIntact(own *editable, dir string) bool {
+func (p *Project) isIntact(ctx context.Context, own *editable, dir string) bool {
 	for _, name := range own.Modules {
 		if !exists(filepath.Join(dir, name)) {
 			return false
 		}
 	}
+	if len(own.Copied) == 0 {
+		return p.has(own.Wheel.SHA256)
+	}
+
+	isWithheld, err := p.withheldFrom(ctx, dir)
 	for name, before := range own.Copied {
-		if sum, _, _ := hashFile(filepath.Join(dir, name)); sum != before {
+		file := filepath.Join(dir, name)
+		if sum, _, _ := hashFile(file); sum != before || err != nil || isWithheld != nil && isWithheld(file) {
 			return false
 		}
 	}

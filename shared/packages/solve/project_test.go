@@ -31,6 +31,7 @@ func TestProjects(t *testing.T) {
 		{"code", testWheelsLeaveCondaAlone},
 		{"archives", testArchives},
 		{"copy", testBuildsInCopy},
+		{"withheld", testWheelLacksWithheldFiles},
 		{"settings", testChangesBesidesList},
 		{"uv", testFilesOfUV},
 		{"lists", testListsAsTheyAre},

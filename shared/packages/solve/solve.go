@@ -54,8 +54,9 @@ type Project struct {
 	Earlier    *definition.Bundle    // its lock is used as it is while it fits the list
 	IsEditable func(dir string) bool // reports whether jobs receive a folder, given by its absolute path
 	Installed  string                // the active environment, for a list that stands for it
-	// IsWithheld reports whether the user keeps a file from jobs, given by its absolute path.
-	IsWithheld func(file string) bool
+	// WithheldFrom returns a test for the files that would not be uploaded, and that the package in a folder must
+	// therefore lack. All paths are absolute. The test holds for a folder without other files. May be nil.
+	WithheldFrom func(ctx context.Context, dir string) (func(file string) bool, error)
 	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
 	HashImage func(path string) (sha256 string, size int64, err error)
 
@@ -200,7 +201,7 @@ func (p *Project) writeLock(ctx context.Context, path string) (*packages.Lock, e
 	if _, err := packages.ParseLock(text); err != nil {
 		return nil, err
 	}
-	if err := atomicfile.Write(path, text, 0o644); err != nil {
+	if err := atomicfile.ReplaceWith(path, text); err != nil {
 		return nil, err
 	}
 

@@ -37,12 +37,16 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 			continue
 		}
 
-		state, err := p.fingerprint(r)
+		state, err := p.fingerprint(ctx, r)
 		if errors.Is(err, fs.ErrNotExist) {
 			p.noteMissing(r.Source)
 			continue
 		}
-		isOfState := func(l packages.Package) bool { return state.isOf(l) || l.Source != "" && exists(p.sameNote(l, state)) }
+		isOfSweep := p.Earlier != nil && lock == p.Earlier.Definition.Lock
+		isOfState := func(l packages.Package) bool {
+			isStored := isOfSweep && (l.Source == state.whole || l.Source != "" && exists(p.sameNote(l, state.whole)))
+			return l.Source == state.sent || isStored || l.Source != "" && exists(p.sameNote(l, state.sent))
+		}
 		if err == nil && slices.ContainsFunc(lock.All(), isOfState) {
 			continue
 		}
@@ -51,45 +55,43 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 			return false, err
 		}
 		if pkg.Source != alwaysBuilt {
-			_ = os.WriteFile(p.sameNote(pkg, state), nil, 0o600) // or the package is built again
+			_ = os.WriteFile(p.sameNote(pkg, state.sent), nil, 0o600) // or the package is built again
 		}
 	}
 	return true, nil
 }
 
 // sameNote is an empty file that exists if a state of the sources has given the same package as the locked state.
-func (p *Project) sameNote(pkg packages.Package, state sourceState) string {
-	return filepath.Join(p.Cache, "packages", "same-"+packages.Fingerprint([]string{pkg.SHA256, state.of(pkg)}))
+func (p *Project) sameNote(pkg packages.Package, state string) string {
+	return filepath.Join(p.Cache, "packages", "same-"+packages.Fingerprint([]string{pkg.SHA256, state}))
 }
 
 // byProduct matches the paths in a project that are not its source.
 var byProduct = lazyregexp.New(
 	`/(\.git|\.DS_Store|__pycache__|[^/]+\.egg-info)$|^/(\.[^/]+|build|dist|venv|packages\.lock|definition\.toml)$`)
 
-// sourceState has the values of Package.Source for a requirement. An archive lacks the files that jobs do not receive.
-type sourceState struct{ ofWheel, ofArchive string }
-
-func (s sourceState) of(pkg packages.Package) string {
-	if pkg.Kind == packages.Archive {
-		return s.ofArchive
-	}
-	return s.ofWheel
+// sourceState has the values of Package.Source for a requirement.
+type sourceState struct {
+	sent  string // without the files that would not be uploaded
+	whole string // a stored sweep can have a wheel with all files, and keeps it
 }
 
-func (s sourceState) isOf(pkg packages.Package) bool { return pkg.Source == s.of(pkg) }
-
-func (p *Project) fingerprint(r wanted.Requirement) (state sourceState, err error) {
+func (p *Project) fingerprint(ctx context.Context, r wanted.Requirement) (state sourceState, _ error) {
 	if !r.IsLocal() {
 		return sourceState{packages.Fingerprint(r.Source), packages.Fingerprint(r.Source)}, nil
 	}
 	dir := p.realPath(r.Source)
 	sums := map[string]string{}
-	err = hashTree(dir, "", nil, sums)
-	state.ofWheel = packages.Fingerprint(sums)
+	if err := hashTree(dir, "", nil, sums); err != nil {
+		return state, err
+	}
+	state.whole = packages.Fingerprint(sums)
 
-	isWithheld := p.withheldIn(dir)
-	maps.DeleteFunc(sums, func(name, _ string) bool { return name != "" && isWithheld(dir+name) })
-	state.ofArchive = packages.Fingerprint(sums)
+	isWithheld, err := p.withheldFrom(ctx, dir)
+	if isWithheld != nil {
+		maps.DeleteFunc(sums, func(name, _ string) bool { return isWithheld(filepath.Join(dir, name)) })
+	}
+	state.sent = packages.Fingerprint(sums)
 	return state, err
 }
 
@@ -149,12 +151,12 @@ func (p *Project) wheelOf(
 			err = fmt.Errorf("%s: %w", r.Where, err)
 		}
 	}()
-	state, err := p.fingerprint(r)
+	state, err := p.fingerprint(ctx, r)
 	if err != nil {
 		return pkg, fmt.Errorf("%w; give a directory or wheel on this machine, or the package's name in an index", err)
 	}
 	for _, old := range p.locked(e.Platform) {
-		if state.isOf(old) && !hasVariable(r.Source) && p.has(old.SHA256) {
+		if old.Source == state.sent && !hasVariable(r.Source) && p.has(old.SHA256) {
 			return old, nil
 		}
 	}
@@ -178,7 +180,7 @@ func (p *Project) wheelOf(
 	}
 	pkg.Channel = fromLocal
 	if pkg.Source != alwaysBuilt {
-		pkg.Source = state.of(pkg)
+		pkg.Source = state.sent
 	}
 	return pkg, err
 }

@@ -126,7 +126,7 @@ func (p *Project) copyForUV(ctx context.Context, root string) error {
 	if err := os.MkdirAll(below(root, filepath.Dir(file)), 0o700); err != nil {
 		return err
 	}
-	if err := p.copyFolders(ctx, workCopy{root: root}, dirs...); err != nil {
+	if err := p.copyFolders(ctx, workCopy{root: root, maxCopied: copiedForWheel}, dirs...); err != nil {
 		return err
 	}
 	return mirror(root, filepath.Dir(file), "uv.lock", filepath.Base(file), filepath.Base(lock))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,14 +15,21 @@ import (
 
 // Build backends write and delete files where they run, so they get a copy of the user's folder.
 
-// maxCopied is the size above which a copy for a wheel has a link to a file. Projects can hold much data.
-const maxCopied = 256 << 10
+// The values of workCopy.maxCopied.
+const (
+	copiedForWheel   = 256 << 10     // projects can hold much data
+	copiedForArchive = math.MaxInt64 // it would keep the links
+	copiedNothing    = -1
+)
 
 // workCopy repeats folders at their own paths below root, so that relative paths stay valid.
 type workCopy struct {
 	root string
-	// isLeftOut is for a source archive, and gets absolute paths. Such a copy has no symbolic links.
+	// isLeftOut gets absolute paths, and may be nil.
 	isLeftOut func(file string) bool
+	// maxCopied is the size above which the copy has a link to a file.
+	maxCopied int64
+	done      []string // folders that are copied already
 }
 
 // copyFolders fills a copy. The folders have absolute paths without links. Their neighbours become symbolic links.
@@ -41,17 +49,37 @@ func (p *Project) copyFolders(ctx context.Context, c workCopy, dirs ...string) e
 		}
 	}
 	for _, dir := range done {
-		if err := mirror(c.root, filepath.Dir(dir)); err != nil {
+		if err := p.linkProject(c, dir); err != nil {
+			return fmt.Errorf("copy the project of %s for its build: %w", dir, err)
+		}
+		if err := mirror(c.root, filepath.Dir(p.outermost(c, dir))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// outermost returns the folder around a package in which files are left out.
+func (p *Project) outermost(c workCopy, dir string) string {
+	if c.isLeftOut == nil || p.Root == "" {
+		return dir
+	}
+	if root := p.realPath(p.Root); strings.HasPrefix(dir, root+string(filepath.Separator)) {
+		return root
+	}
+	return dir
+}
+
+// linkProject adds the rest of the project file by file, because a package can take files from its neighbours.
+func (p *Project) linkProject(c workCopy, dir string) error {
+	c.maxCopied, c.done = copiedNothing, []string{dir}
+	return c.add(p.outermost(c, dir), nil)
+}
+
 func (c workCopy) add(from string, parents []fs.FileInfo) error {
 	to := below(c.root, from)
 	info, err := os.Stat(from)
-	if err != nil { // a broken link
+	if err != nil || slices.Contains(c.done, from) { // an error is a broken link
 		return nil
 	}
 	if !info.IsDir() {
@@ -62,11 +90,14 @@ func (c workCopy) add(from string, parents []fs.FileInfo) error {
 	if isCircle || parents != nil && isEnvironment(from) || strings.HasPrefix(c.root, from+string(filepath.Separator)+"tmp-") {
 		return nil
 	}
-	if target, err := filepath.EvalSymlinks(from); err == nil && target != from && c.isLeftOut == nil {
+	if target, err := filepath.EvalSymlinks(from); err == nil && target != from && c.mayLinkFolders() {
 		return os.Symlink(target, to)
 	}
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return err
+	}
+	if parents != nil && c.isLeftOut != nil && c.isLeftOut(from) {
+		return nil
 	}
 	entries, _ := os.ReadDir(from) // a build could not read it either
 	for _, entry := range entries {
@@ -80,11 +111,13 @@ func (c workCopy) add(from string, parents []fs.FileInfo) error {
 	return nil
 }
 
+func (c workCopy) mayLinkFolders() bool { return c.isLeftOut == nil && c.maxCopied != copiedForArchive }
+
 func (c workCopy) addFile(to, from string, info fs.FileInfo) error {
 	switch {
 	case !info.Mode().IsRegular(), c.isLeftOut != nil && c.isLeftOut(from):
 		return nil
-	case c.isLeftOut == nil && info.Size() > maxCopied:
+	case info.Size() > c.maxCopied:
 		return os.Symlink(from, to)
 	}
 	err := copyFile(to, from)
@@ -141,13 +174,16 @@ func (p *Project) addRepository(ctx context.Context, root, dir string) error {
 	return nil
 }
 
-// withheldIn returns a test for the files of a package's folder that jobs must not receive. If that holds for the whole
-// folder, the list has named the folder like a path of --with.
-func (p *Project) withheldIn(dir string) func(file string) bool {
-	if p.IsWithheld == nil || p.IsWithheld(filepath.Join(dir, "any file")) {
-		return func(string) bool { return false }
+// withheldFrom returns the test for the files that the package in a folder must lack, or nil.
+func (p *Project) withheldFrom(ctx context.Context, dir string) (func(file string) bool, error) {
+	if info, err := os.Stat(dir); p.WithheldFrom == nil || err != nil || !info.IsDir() {
+		return nil, nil
+	}
+	isWithheld, err := p.WithheldFrom(ctx, dir)
+	if err != nil {
+		return nil, fmt.Errorf("choose the files of the package in %s: %w", dir, err)
 	}
 	return func(file string) bool {
-		return filepath.Base(file) != ".f2py_f2cmap" && p.IsWithheld(file) // f2py would choose other types in silence
-	}
+		return filepath.Base(file) != ".f2py_f2cmap" && isWithheld(file) // f2py would choose other types in silence
+	}, nil
 }

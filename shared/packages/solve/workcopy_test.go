@@ -2,6 +2,7 @@ package solve
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"slices"
 	"strings"
@@ -18,6 +19,12 @@ func (a *author) fileOf(p *Project, name string) string {
 	return string(data)
 }
 
+func withholding(ending string) func(context.Context, string) (func(string) bool, error) {
+	return func(context.Context, string) (func(string) bool, error) {
+		return func(file string) bool { return strings.HasSuffix(file, ending) }, nil
+	}
+}
+
 func testBuildsInCopy(a *author) {
 	address := os.Getenv("PIP_INDEX_URL") + "/far/far-1-py3-none-any.whl"
 	a.releaseWheel("far", "1", "")
@@ -32,7 +39,7 @@ func testBuildsInCopy(a *author) {
 	before := a.run(a.dir, "find", ".")
 
 	p := a.step(".", "r.txt")
-	p.IsWithheld = func(file string) bool { return strings.HasSuffix(file, "local.py") }
+	p.WithheldFrom = withholding("local.py")
 	a.wantLocked(p, "far==1 halo==1 pure==1", "without your environment variables")
 	if after := a.run(a.dir, "find", "."); after != before {
 		a.Errorf("the project has\n%swant\n%s", after, before)
@@ -57,6 +64,33 @@ func testBuildsInCopy(a *author) {
 	a.lockStep(a.step(".", "whole.txt"))
 	if _, notes := a.lockStep(a.step(".", "whole.txt")); notes != "" {
 		a.Errorf("want no second build for the same files:\n%s", notes)
+	}
+}
+
+// testWheelLacksWithheldFiles begins with a wheel that has them, as a lock in the cache can.
+func testWheelLacksWithheldFiles(a *author) {
+	for name, text := range map[string]string{
+		"r.txt": "./lib", "lib/pkg/__init__.py": "public", "lib/pkg/local.py": "own password",
+		"lib/setup.py":       setup("lib", "1", "packages=['pkg', 'linked', 'far'], package_dir={'far': '../far'}"),
+		"linked/__init__.py": "behind a link", "linked/local.py": "linked password",
+		"far/__init__.py": "of a neighbour", "far/local.py": "far password",
+	} {
+		a.write(a.dir+"/"+name, text)
+	}
+	a.run(a.dir, "ln", "-s", "../linked", "lib/linked")
+	p := a.step(".", "r.txt")
+	a.wantLocked(p, "lib==1", "")
+	if n := strings.Count(a.fileOf(p, "lib"), "password"); n != 3 {
+		a.Fatalf("the whole wheel has %d passwords, want 3", n)
+	}
+
+	p = a.step(".", "r.txt")
+	p.Root, p.WithheldFrom = a.dir, withholding("local.py")
+	a.wantLocked(p, "lib==1", "")
+	for text, want := range map[string]bool{"password": false, "public": true, "behind a link": true, "of a neighbour": true} {
+		if got := strings.Contains(a.fileOf(p, "lib"), text); got != want {
+			a.Errorf("the wheel has %q: %t, want %t", text, got, want)
+		}
 	}
 }
 
@@ -135,6 +169,7 @@ func TestCopyIsEditedOnlyIfOriginalIs(t *testing.T) {
 	p := &Project{Dir: a.dir}
 	for _, want := range []string{"", " M lib/a.py\n"} {
 		work := workCopy{root: t.TempDir(), isLeftOut: func(file string) bool { return strings.HasSuffix(file, "private.py") }}
+		work.maxCopied = copiedForArchive
 		if err := p.copyFolders(t.Context(), work, p.realPath("lib")); err != nil {
 			t.Fatal(err)
 		}

@@ -115,7 +115,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 		Earlier:  s.Earlier,
 
 		Installed:    lists.ActivePrefix(),
-		IsWithheld:   func(file string) bool { return s.files.IsWithheld(s.Origin.Shown(file)) },
+		WithheldFrom: s.files.WithheldFromPackage,
 		IsEarlierOwn: s.IsEarlierOwn,
 		IsEditable:   s.hasSources,
 	}

@@ -36,16 +36,6 @@ type List struct {
 	emptyMetadata map[string]File   // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }
 
-// IsWithheld reports whether a path is left out by --without, or because it may be private.
-func (l *List) IsWithheld(p string) bool {
-	for above := range project.WithFolders(p) {
-		if why := l.leftOut[above]; slices.Contains([]Reason{Ignored, Excluded, Hidden, Secret, PrivateModule}, why) {
-			return !l.Has(p)
-		}
-	}
-	return false
-}
-
 // Has reports whether a path is sent.
 func (l *List) Has(p string) bool { return l.sent[p].Reason.IsSent() }
 

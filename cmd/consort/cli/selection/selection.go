@@ -5,6 +5,7 @@
 //   - walk.go: the working directory and the named paths; rules.go: what is left out there and everywhere
 //   - search.go: the extras; produced.go: outputs of earlier jobs; trim.go: too many extras
 //   - modules.go: the code that a script loads; checkpoints.go: saved state; hashes.go: the content
+//   - packages.go: what the build of a Python package sees
 //
 // Extras are the files and directories that a job gets although they are neither ordinary files of the working
 // directory nor named: the rest of the project, and ignored files that earlier jobs have produced. Nobody has asked for
@@ -77,14 +78,17 @@ type walk struct {
 	links   []string        // among the sent paths
 }
 
-// Select returns the files of a command.
-func Select(ctx context.Context, r Request) (*List, error) {
+func newWalk(ctx context.Context, r Request) *walk {
 	list := &List{
 		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: news.Notes{},
 		skipped: map[string]Reason{}, emptyMetadata: map[string]File{},
 	}
-	w := &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]bool{}}
+	return &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]bool{}}
+}
 
+// Select returns the files of a command.
+func Select(ctx context.Context, r Request) (*List, error) {
+	w := newWalk(ctx, r)
 	steps := []func() error{
 		w.addNames, w.addRows, w.addCheckpoints, w.addModules, w.addOutputDirs, w.addExtras, w.settleCheckpoints,
 		w.limitExtras, w.hashFiles,

@@ -256,3 +256,34 @@ func TestDerivedListsLeaveTheOriginal(t *testing.T) {
 		t.Errorf("the original has %q and the notes %q, want it unchanged", sentPaths(list), notesOf(list))
 	}
 }
+
+func TestPackagesLackWhatIsNotUploaded(t *testing.T) {
+	const fill = `for d in work lib vendor/lib; do mkdir -p $d/pkg
+		touch $d/setup.py $d/pkg/{a.py,local.py,.env,draft.py,wanted.py}; done
+		printf 'local.py\nwanted.py\nvendor/\n' >.gitignore; echo local.py >vendor/lib/.gitignore; touch README.md`
+	for _, c := range []struct {
+		dir       string
+		onlyNamed bool
+		want      string
+	}{
+		{"../work", false, "../README.md pkg/a.py pkg/new.py pkg/wanted.py setup.py"},
+		{"../lib", false, "../README.md pkg/a.py setup.py"},
+		{"../lib", true, "pkg/a.py pkg/new.py setup.py"},
+		{"../vendor/lib", false, "pkg/a.py pkg/new.py pkg/wanted.py setup.py"},
+	} {
+		r := newProject(t, inRepository(fill)+"touch {work,lib,vendor/lib}/pkg/new.py reply.txt")
+		r.Without, r.OnlyNamed = []string{"draft.py"}, c.onlyNamed
+		r.Names = append(r.Names, Name{"pkg/wanted.py", With})
+		dir := project.Dir{Here: r.Local(c.dir)}
+		isWithheld, err := mustSelect(t, r).WithheldFromPackage(t.Context(), dir.Here)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		all := strings.Fields("../README.md ../reply.txt pkg/.env pkg/a.py pkg/draft.py pkg/local.py pkg/new.py pkg/wanted.py setup.py")
+		got := slices.DeleteFunc(all, func(p string) bool { return isWithheld(dir.Local(p)) })
+		if strings.Join(got, " ") != c.want || isWithheld(dir.Local("pkg")) {
+			t.Errorf("%+v: the build sees %q, and the directory pkg: %t", c, got, !isWithheld(dir.Local("pkg")))
+		}
+	}
+}

@@ -189,7 +189,7 @@ func (w *walk) addContent(dir string, why Reason, above []fs.FileInfo) error {
 		if project.IsAncestor(dir) { // it may lead back into the working directory
 			p = w.Shown(w.Local(p))
 		}
-		if job := delivery.UnfinishedJob(e.Name()); (ids.ValidJob(job) || ids.ValidSweep(job)) && dir == "." {
+		if job := delivery.UnfinishedJob(e.Name()); (ids.ValidJob(job) || ids.ValidSweep(job)) && dir == "." && w.News != nil {
 			w.News.Notef("Warning: only some files of %s have been downloaded. Get the others with: consort run "+
 				"--attach %[1]s", job)
 		}
