@@ -85,7 +85,7 @@ func TestKeysOfScripts(t *testing.T) {
 
 	for _, u := range []*user{f.alice, f.bob, f.operator} {
 		for _, target := range []string{single, "sweep:" + next.ID, "sweep:" + filled.ID, "sweep:" + joined.ID} {
-			u.want(3, export+target+"; consort reproduce --check ~/s.crate.zip", "is consistent", "no signature")
+			u.want(3, export+target+" --allow-secrets; consort reproduce --check ~/s.crate.zip", "is consistent", "no signature")
 			crate, err := os.ReadFile(u.home + "/s.crate.zip")
 			if err != nil {
 				t.Fatal(err)
@@ -97,7 +97,7 @@ func TestKeysOfScripts(t *testing.T) {
 	// wget names a file after the end of its URL.
 	saving := f.alice.ok(`echo 'echo >"${1##*/}"' >save.sh; consort run -q --detach save.sh "$URL"`)
 	f.alice.ok("consort job wait " + saving)
-	f.alice.want(3, export+saving+" 2>&1; consort reproduce --check ~/s.crate.zip", "is consistent", "names of results")
+	f.alice.want(3, export+saving+" --allow-secrets 2>&1; consort reproduce --check ~/s.crate.zip", "is consistent", "names of results")
 	crate, err := os.ReadFile(f.alice.home + "/s.crate.zip")
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -35,11 +36,13 @@ func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
 	single := f.alice.ok(run + "--detach a.sh 1")
 	f.alice.ok("consort job wait " + single + "; ! " + run + "--name s --each n=1,2 a.sh {n}")
 	copied := f.alice.ok("consort run -q --detach sh -c 'wc -l <$0 >n' consort:" + single + "/files/query.log")
-	gathered := f.alice.ok("consort run -q --detach --partial sh -c 'ls $0 >n' sweep:s/files")
+	f.alice.ok(run + "--name good --each n=1,3 a.sh {n}; consort sweep share good --user bob")
+	gathered := f.alice.ok("consort run -q --detach sh -c 'ls $* >n' sh sweep:good/files")
 
+	f.alice.ok("consort sweep share s --user bob")
 	var sweep userapi.Sweep
 	var page userapi.SweepRows
-	if err := json.Unmarshal([]byte(f.alice.ok("consort sweep share s --user bob >&2; consort sweep show s -o json")), &sweep); err != nil {
+	if err := json.Unmarshal([]byte(f.alice.ok("consort sweep get s -o json")), &sweep); err != nil {
 		t.Fatal(err)
 	}
 	f.JSON(coordtest.Alice, "/api/v1/sweeps/"+sweep.ID+"/rows", &page)
@@ -73,7 +76,7 @@ func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
 	}
 
 	f.alice.ok("consort job results get -d all "+single+"; consort job logs "+single+"; cat all/*/query.log all/query.log || true", plantedKey)
-	f.bob.ok("consort job show "+single+"; consort job results get -d got "+single+"; consort sweep results get alice:s -d rows || true"+
+	f.bob.ok("consort job get "+single+"; consort job results get -d got "+single+"; consort sweep results get alice:s -d rows || true"+
 		"; ! grep -r "+plantedKey+" got rows; find got rows", "not shared with you", "plots/a", "!query.log", "!.cookies")
 	f.bob.want(1, "consort job logs "+single, "can contain a secret")
 	f.bob.ok("consort prov export --format rocrate --depth all --data --to - "+single+" >s.zip; python3 -m zipfile -e s.zip s; "+
@@ -93,6 +96,7 @@ func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
 }
 
 func TestOtherReadersOfRunningJob(t *testing.T) {
+	testenv.Need(t, "pgrep")
 	f := newFederation(t)
 	f.allow("--scripts --key " + f.alice.ok("consort key"))
 	f.alice.until("consort run --dry-run true")
@@ -113,5 +117,6 @@ func TestOtherReadersOfRunningJob(t *testing.T) {
 			f.bob.ok("consort job files "+job, "fig", "!.cookies")
 		}
 		f.alice.ok("consort job abort " + job)
+		f.alice.until("! pgrep -f '[/]attempts/" + job + "'")
 	}
 }

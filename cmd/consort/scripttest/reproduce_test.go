@@ -104,7 +104,7 @@ func TestWhatACrateLeavesOut(t *testing.T) {
 
 	u.ok(`printf 'x,bands\n1,https://a.example/a\n0,https://a.example/b?token=hush\n2,https://me:hush@a.example/\n' >rows.csv
 		consort sweep submit square --name keys --rows rows.csv
-		`+export+`$(consort job submit total -f one=sweep:keys -f many=sweep:keys/y --partial --wait)
+		`+export+`$(consort job submit total -f one=sweep:keys -f many=sweep:keys/y --partial --wait) --allow-secrets
 		python3 -m zipfile -e ~/s.crate.zip ~/keys; ! grep -r hush ~/keys --exclude-dir results`, "tables that contain URLs with keys")
 
 	u.ok("consort job share $(cat ~/last) --user bob")

@@ -216,7 +216,7 @@ func (h *Handlers) getLog(c *fiber.Ctx) error {
 
 	w, err := h.Jobs.ReadLog(request.Context(c), request.Principal(c), "", id, attempt, stream, offset,
 		time.Duration(min(wait, 3600))*time.Second)
-	if errors.Is(err, command.ErrInvalid) {
+	if errors.Is(err, command.ErrInvalid) || errors.Is(err, jobs.ErrPrivateLog) {
 		return err
 	}
 	if err != nil {
