@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
@@ -99,9 +100,16 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 	}
 	check("outcome", isOutcomeOf(p.Outcome, a), p.Outcome, a.State)
 
+	checkHash := func(name, signed, stored string, isPrivate bool) {
+		same := signed == stored
+		if isPrivate { // the hash would confirm a guess
+			r.add(what+": "+name, same, choose(same, "as signed", "the site signed another hash than the server has recorded"))
+		} else {
+			check(name, same, signed, stored)
+		}
+	}
 	if a.Epoch == e.job.ResultsEpoch {
-		hash := e.manifestHash()
-		check("manifest", p.ManifestHash == hash, p.ManifestHash, hash)
+		checkHash("manifest", p.ManifestHash, e.manifestHash(), e.private != nil)
 	}
 
 	f := a.GetFacts()
@@ -117,13 +125,13 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 	}
 
 	for _, l := range p.Facts.Logs {
-		stored := ""
+		stored := new(command.LogFile)
 		for _, k := range f.GetLogs() {
 			if k.Name == l.Name {
-				stored = k.Sha256
+				stored = k
 			}
 		}
-		check(l.Name, stored == l.SHA256, l.SHA256, stored)
+		checkHash(l.Name, l.SHA256, stored.Sha256, !e.readsPrivate && jobs.IsPrivateLog(a, stored))
 	}
 
 	checkHashes := func(name string, signed, stored []string) {

@@ -1,7 +1,6 @@
 package scripttest
 
 import (
-	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
@@ -42,10 +41,8 @@ func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
 	f.alice.ok("consort sweep share s --user bob")
 	var sweep userapi.Sweep
 	var page userapi.SweepRows
-	if err := json.Unmarshal([]byte(f.alice.ok("consort sweep get s -o json")), &sweep); err != nil {
-		t.Fatal(err)
-	}
-	f.JSON(coordtest.Alice, "/api/v1/sweeps/"+sweep.ID+"/rows", &page)
+	f.JSON(coordtest.Alice, "/sweeps/s", &sweep)
+	f.JSON(coordtest.Alice, "/sweeps/s/rows", &page)
 	jobs := []string{single, page.Rows[0].Job, page.Rows[1].Job}
 	for _, job := range []string{single, copied, gathered} {
 		f.alice.ok("consort job wait " + job + "; consort job share --user bob " + job)
@@ -71,12 +68,13 @@ func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
 		a := f.Do(coordtest.Request{Method: http.MethodGet, Path: path, Token: coordtest.Bob})
 		wantNoKeyIn(t, path, a.Body)
 		if a.Status >= 500 || strings.Contains(a.Text(), hash) {
-			t.Errorf("%s: got the status %d, want no error of the server, and no hash of a private file:\n%s", path, a.Status, a.Body)
+			t.Errorf("%s: got the status %d, want no error of the server, and no hash of a private file:\n%.500s", path, a.Status, a.Body)
 		}
 	}
 
-	f.alice.ok("consort job results get -d all "+single+"; consort job logs "+single+"; cat all/*/query.log all/query.log || true", plantedKey)
-	f.bob.ok("consort job get "+single+"; consort job results get -d got "+single+"; consort sweep results get alice:s -d rows || true"+
+	f.alice.ok("consort job results get -d all "+single+"; cat all/files/query.log all/files/.cookies", "login "+plantedKey, "cookie")
+	f.bob.ok("echo login "+plantedKey+"-word >guess; ! consort prov show guess; rm guess", "!"+single, "!"+jobs[1])
+	f.bob.ok("consort job get "+single+"; consort job results get -d got "+single+"; consort sweep results get alice:good -d rows"+
 		"; ! grep -r "+plantedKey+" got rows; find got rows", "not shared with you", "plots/a", "!query.log", "!.cookies")
 	f.bob.want(1, "consort job logs "+single, "can contain a secret")
 	f.bob.ok("consort prov export --format rocrate --depth all --data --to - "+single+" >s.zip; python3 -m zipfile -e s.zip s; "+
