@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,15 +108,15 @@ func (s *Service) OpenFormerFile(ctx context.Context, p auth.Principal, formerID
 	if err := s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)); err != nil {
 		return nil, err
 	}
-	isShared := true
-	if f.Source == command.Input_JOB {
-		err = s.view(ctx, func(v *state.View) (err error) {
-			isShared, err = s.MayReadResult(v, p, j, j.Id, f.FromResult)
-			return err
-		})
-	}
-	if err != nil || !isShared {
-		return nil, cmp.Or(err, command.ErrNotFound)
+	err = s.view(ctx, func(v *state.View) error {
+		private, err := s.PrivateFor(v, p, j)
+		if f.Source == command.Input_JOB && private.IsIn(f.FromResult) {
+			return state.ErrNotFound
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
 	if f.Gone {
 		return nil, fmt.Errorf("%w: %w", command.ErrNotFound, errGone)

@@ -238,9 +238,12 @@ func (s *Service) MayReadResult(v *state.View, p auth.Principal, j *state.Job, s
 	if s.ReadsSources(p, j) {
 		return true, nil
 	}
+	if isReadable, err := s.MayReadSource(v, p, j, source); err != nil || !isReadable {
+		return false, err
+	}
 	maker, err := v.Job(source)
-	if err != nil || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(maker)) != nil {
-		return false, ignoreNotFound(err)
+	if err != nil {
+		return false, err
 	}
 	private, err := s.PrivateFor(v, p, maker)
 	return err == nil && !private.IsIn(result), err
