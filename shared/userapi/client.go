@@ -218,6 +218,9 @@ func (c *Client) do(ctx context.Context, r *request) error {
 		if !neverSent(err) {
 			r.tries++
 		}
+		if r.tries > 0 && errors.Is(err, ErrOtherAccount) { // an earlier try may have reached the caller's own server
+			return &Unreachable{Server: server, Err: io.ErrUnexpectedEOF}
+		}
 		if err == nil || ctx.Err() != nil {
 			return err
 		}

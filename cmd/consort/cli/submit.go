@@ -375,7 +375,7 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 // mayHaveSucceeded reports whether the server may have carried out a request that has failed.
 func mayHaveSucceeded(err error) bool {
 	_, isUnreachable := errors.AsType[*userapi.Unreachable](err)
-	return isUnreachable || errors.Is(err, context.Canceled) || httpStatus(err) >= 500
+	return isUnreachable && !errors.Is(err, userapi.ErrOtherAccount) || errors.Is(err, context.Canceled) || httpStatus(err) >= 500
 }
 
 // missingAtSign returns a hint for each input that the server refused and that looks like the name of a file.

@@ -73,7 +73,8 @@ func TestPortOfOtherAccount(t *testing.T) {
 	taken := other.ok("echo $CONSORT_SERVER")
 	u.ok(`sed -i "s|$CONSORT_SERVER|` + taken + `|"` + logins)
 	for _, command := range []string{"job submit probe", "job ls --token secret", "job ls --server " + taken, "login"} {
-		u.ok("unset CONSORT_SERVER; ! consort "+command, "does not belong to your account", "consort login "+taken)
+		u.ok("unset CONSORT_SERVER; ! consort "+command, "does not belong to your account", "consort login "+taken,
+			"!may or may not")
 	}
 	other.ok("consort job ls", "!probe")
 

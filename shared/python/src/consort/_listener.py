@@ -37,7 +37,7 @@ def own_adapter(server: str, has_token: Callable[[], bool]) -> HTTPAdapter:
     With a token, it also accepts a service that an administrator has started.
     """
 
-    class Checked(HTTPConnection):
+    class Checked(HTTPConnection):  # type: ignore[misc, unused-ignore]
         def connect(self) -> None:
             super().connect()
             if not os.path.exists(_TABLE):
@@ -50,7 +50,7 @@ def own_adapter(server: str, has_token: Callable[[], bool]) -> HTTPAdapter:
                     "server, as in consort.connect(URL). To use this one all the same, run: consort login " + server
                 )
 
-    class Pool(HTTPConnectionPool):
+    class Pool(HTTPConnectionPool):  # type: ignore[misc, unused-ignore]
         ConnectionCls: Any = Checked
 
     adapter = HTTPAdapter()
