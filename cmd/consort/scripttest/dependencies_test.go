@@ -89,3 +89,15 @@ func TestCrateHasStubOfProject(t *testing.T) {
 		consort run fit.py`)
 	u.ok("consort crate out.txt --replace --to ~/s.crate.zip", "add --with mylib-1-")
 }
+
+func TestWheelLacksIgnoredFiles(t *testing.T) {
+	testenv.Slow(t)
+	u := atDev(t, testenv.NeedChannel(t)...)
+	u.ok(`git init -q; mkdir lib; echo 'x = 1' >lib/__init__.py; echo 'PASSWORD = "hush"' >lib/local_settings.py
+		echo local_settings.py >.gitignore; echo . >requirements.txt
+		echo 'import setuptools; setuptools.setup(name="lib", version="1", packages=["lib"])' >setup.py
+		echo 'import importlib.metadata as m; print(*m.files("lib"))' >show.py`)
+	u.ok("consort run -q show.py 2>/dev/null", "lib/__init__.py", "!local_settings")
+	u.ok("! grep -rl 'PASSWORD = \"hush' $XDG_CACHE_HOME/consort/packages")
+	u.ok("consort run -q --with lib/local_settings.py show.py", "lib/local_settings.py")
+}
