@@ -71,6 +71,7 @@ type scriptRun struct {
 	whyNotAtOnce     string // see findObstacle
 	isSbatch         bool   // the command is "consort sbatch"
 	hasSaidDirectory bool
+	hasSaidNoArray   bool
 	isNextRound      bool // an unchanged sweep in place gets a new version, only to start its failed rows again
 
 	abortOnExit bool

@@ -241,7 +241,13 @@ func (r *scriptRun) finishSbatchArray(ctx context.Context, change *userapi.Sweep
 	if !waits {
 		return err
 	}
-	return r.finishRows(ctx, change, &r.script.Origin)
+
+	wasArray := change.Sweep.SlurmArray
+	err = r.finishRows(ctx, change, &r.script.Origin)
+	if wasArray && !change.Sweep.SlurmArray { // Slurm's refusal can come after awaitArray has stopped waiting
+		r.sayNoArray(change.Sweep.NoSlurmArray)
+	}
+	return err
 }
 
 // awaitArray is awaitSlurm for a task that the command has submitted.

@@ -126,6 +126,10 @@ func (a *App) isArrayAt(ctx context.Context, c *userapi.Client, sweep *userapi.S
 // sayNoArray says that each task is a Slurm job of its own, and what follows from that. why is empty for a sweep
 // that existed before.
 func (r *scriptRun) sayNoArray(why string) {
+	if r.hasSaidNoArray {
+		return
+	}
+	r.hasSaidNoArray = true
 	if r.account.Slurm != nil && r.script.Earlier == nil && len(r.script.Array.Tasks) > 1 {
 		why = cmp.Or(why, "the stored sweep is no array in Slurm")
 		r.notify("Each task is submitted as a Slurm job of its own: %s.", safeLine(why))
