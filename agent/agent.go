@@ -12,7 +12,8 @@
 //   - suspects.go: connects package suspect, which finds broken nodes, with the batch system and the polls
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
 //   - push.go: the SFTP servers that outputs are sent to, and their keys
-//   - sandbox.go: what jobs must not see or change; exposure.go: whether they can; layout.go: a safe folder
+//   - sandbox.go: which jobs run in the sandbox; sandboxtrial.go: the proof that it holds on compute nodes
+//   - exposure.go: what jobs outside it can read or change; layout.go: a safe folder
 //
 // Package attempt runs one attempt, from its lease to its commit. The packages below batch are the adapters to batch
 // systems.
@@ -94,6 +95,7 @@ type Agent struct {
 
 	queues   batchQueues
 	exposed  exposureCache
+	proofs   sandboxProofs
 	work     workDisk
 	suspects atomic.Pointer[[]siteapi.Suspect]
 
@@ -190,6 +192,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	a.policy = openPolicy(a.cfg.Policy, a.cfg.State, batchSystems[a.cfg.Batch.System].checkPlacement, a.logger)
 	a.policy.capabilities, a.policy.federation, rt.Allow = a.capabilities, rt.ClusterID, a.policy.allowLease
 	a.policy.site, a.policy.system = a.cfg.Site, a.cfg.Batch.System
+	a.policy.cfg, a.policy.sandboxAt, a.policy.sandboxProblem = a.cfg, a.sandboxAt, a.sandboxProblem
 
 	if err := a.connect(rt.Key, rt.Downloader.Limit); err != nil {
 		return nil, err
@@ -228,6 +231,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	rt.RestartProblem = a.cfg.RestartProblem
 	rt.Environments.Batch = a.batch
 	a.openSuspects()
+	a.warnOfExposure()
 	return opened.closeAll, nil
 }
 
@@ -243,6 +247,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 		Definitions: &job.Definitions{},
 		Environments: &environment.Store{
 			IsLocal: a.cfg.Batch.System == systemLocal, Logger: a.logger, Abandoned: make(chan struct{}, 1),
+			SandboxHere: a.cfg.installerSandbox(),
 		},
 		PackageFolder: a.cfg.CreatePackageFolder,
 		Logger:        a.logger,
@@ -291,6 +296,7 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.watchSlots(ctx) })
 	a.wg.Go(func() { a.watchCache(ctx) })
 	a.wg.Go(func() { a.watchPolicy(ctx) })
+	a.wg.Go(func() { a.watchSandbox(ctx) })
 	a.wg.Go(func() { a.reportStatus(ctx) })
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
 	a.wg.Go(func() { a.watchSuspects(ctx) })

@@ -27,6 +27,8 @@ type batchSystem struct {
 	wrapper job.WrapperOptions
 	// checkPlacement returns an error if the batch system does not support what a rule of the policy sets.
 	checkPlacement func(batch.Placement) error
+	// wayOut is how a job would leave the sandbox through it.
+	wayOut batch.WayOut
 	// oneNode is whether the adapter gives a job only one node of the cluster, and cannot start MPI programs.
 	oneNode bool
 	// patience is outlook.Queue.Patience, for a batch system that starts jobs in scheduling cycles.
@@ -51,11 +53,13 @@ var batchSystems = map[string]batchSystem{
 			KeepRunLimit: true, Variables: slurm.Variables, MPI: []string{"srun"},
 		},
 		checkPlacement: func(p batch.Placement) error { return slurm.CheckOptions(p.Options) },
+		wayOut:         slurm.WayOut,
 	},
 	systemHTCondor: {
 		open:           func(*Agent, string, *closers) (batch.System, error) { return htcondor.New() },
 		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: htcondor.Variables},
 		checkPlacement: htcondor.CheckPlacement,
+		wayOut:         htcondor.WayOut,
 		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
@@ -65,6 +69,7 @@ var batchSystems = map[string]batchSystem{
 		},
 		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: gridengine.Variables},
 		checkPlacement: gridengine.CheckPlacement,
+		wayOut:         gridengine.WayOut,
 		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
@@ -72,6 +77,7 @@ var batchSystems = map[string]batchSystem{
 		open:           func(*Agent, string, *closers) (batch.System, error) { return &oar.System{}, nil },
 		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: oar.Variables},
 		checkPlacement: oar.CheckPlacement,
+		wayOut:         oar.WayOut,
 		patience:       siteapi.Soon,
 		oneNode:        true,
 	},
@@ -79,6 +85,7 @@ var batchSystems = map[string]batchSystem{
 		open:           func(*Agent, string, *closers) (batch.System, error) { return pbs.New() },
 		wrapper:        job.WrapperOptions{KeepRunLimit: true, Variables: pbs.Variables},
 		checkPlacement: pbs.CheckPlacement,
+		wayOut:         pbs.WayOut,
 		patience:       siteapi.Soon,
 	},
 }
@@ -107,7 +114,7 @@ func systemNames() string { return strings.Join(slices.Sorted(maps.Keys(batchSys
 func openLocal(a *Agent, dir string, opened *closers) (batch.System, error) {
 	b := a.cfg.Batch
 	system, err := local.New(local.Config{
-		Dir: dir, Cores: b.Cores, MemoryBytes: b.MemoryBytes, Sandbox: a.sandbox(), Logger: a.logger,
+		Dir: dir, Cores: b.Cores, MemoryBytes: b.MemoryBytes, Sandbox: a.openLocalSandbox(), Logger: a.logger,
 	})
 	if err != nil {
 		return nil, err
@@ -129,11 +136,6 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 	if err != nil {
 		return fmt.Errorf("open the batch system %s: %w", a.cfg.Batch.System, err)
 	}
-	if a.cfg.Batch.System != systemLocal {
-		if warning := sharedFilesWarning(a.cfg); warning != "" {
-			a.logger.Warn(warning)
-		}
-	}
 	if len(a.cfg.Batch.MPI) > 0 {
 		a.rt.Wrapper.MPI = a.cfg.Batch.MPI
 	}
@@ -145,6 +147,7 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 		System: system, Work: a.rt.WorkFolder, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
 		Pack: a.cfg.Batch.Pack, WholeNodes: a.cfg.Batch.WholeNodes,
 		IsGapStrict: a.cfg.Batch.QueryGap > 0, Rest: a.rest, HasJobScripts: a.cfg.IsPersonal(),
+		Starter: a.cfg.starterOnNodes,
 	})
 	return nil
 }

@@ -51,6 +51,9 @@ type Config struct {
 
 	HideRunningFiles bool // users get the files of a job only after its end
 
+	// OwnKey is the key of the user whose account runs the agent, for whom a rule needs no sandbox. It may be empty.
+	OwnKey string
+
 	Warnings []string // about mistakes in agent.toml that do not stop the agent
 
 	// RestartProblem returns why the agent of a personal site would not be restarted as arranged, or "". It may be nil.
@@ -64,7 +67,8 @@ type Batch struct {
 	Cores       int           // cores for all attempts together; 0: all that the batch system has
 	GPUs        int           // GPUs for all attempts together; 0: all that the batch system has
 	MemoryBytes int64         // memory for all attempts together; 0: all that the batch system has
-	Sandbox     string        // for local: SandboxAuto or SandboxNone; empty: SandboxAuto
+	Sandbox     string        // SandboxAuto or SandboxNone; empty: SandboxAuto
+	Bwrap       string        // absolute path of bubblewrap where jobs run; empty: it is searched in PATH
 	QueryGap    time.Duration // shortest time between two queries of a kind; 0: 10 s, with early queries
 	Pack        bool          // equal jobs share batch jobs; no effect for local
 	WholeNodes  bool          // with Pack: each batch job gets a whole node, also if the batch system does not say so
@@ -77,8 +81,8 @@ type Batch struct {
 
 // Values of Batch.Sandbox.
 const (
-	SandboxAuto = "auto" // jobs cannot access the agent's files, if bubblewrap works
-	SandboxNone = "none" // jobs run like every other process of the account
+	SandboxAuto = "auto" // the site has the sandbox wherever it works
+	SandboxNone = "none" // it has none
 )
 
 // configFile is the content of agent.toml.
@@ -100,6 +104,8 @@ type configFile struct {
 	IgnoreReads bool        `toml:"ignore_reads,omitempty" comment:"Do not observe which files scripts read."`
 	HideRunning bool        `toml:"hide_running_files,omitempty" comment:"Do not show users the files of running jobs."`
 
+	OwnKey string `toml:"own_key,omitempty" comment:"Public key of this account's user, whose rules need no sandbox."`
+
 	Batch batchTable  `toml:"batch" comment:"The batch system, and what Consort may use of it (default: everything)."`
 	SFTP  []sftpTable `toml:"sftp" comment:"Servers for outputs, with the host keys pinned at enrolment."`
 }
@@ -115,6 +121,7 @@ type batchTable struct {
 	WholeNodes bool `toml:"whole_nodes,omitempty"`
 
 	Sandbox  string          `toml:"sandbox,omitempty"`
+	Bwrap    string          `toml:"bwrap,omitempty"`
 	QueryGap config.Duration `toml:"query_gap,omitempty"`
 	MPI      []string        `toml:"mpi,omitempty"`
 
@@ -151,6 +158,7 @@ func LoadConfig(path string) (Config, error) {
 	paths.Resolve("policy", &f.Policy)
 	paths.Resolve("ca", &f.CA)
 	paths.Resolve("metrics_file", &f.Metrics)
+	paths.Resolve("batch.bwrap", &f.Batch.Bwrap)
 	if err := paths.Err(); err != nil {
 		return Config{}, err
 	}
@@ -159,12 +167,13 @@ func LoadConfig(path string) (Config, error) {
 		Servers: f.Servers, Site: f.Site, Cluster: f.Cluster, State: f.State, Work: f.Work, KeyFile: f.Key,
 		Policy: f.Policy, Warnings: append(ignored.Warnings(), paths.Warnings...),
 		File: filepath.Join(dir, filepath.Base(path)), CAFile: f.CA, Keep: f.Keep, IgnoreReads: f.IgnoreReads,
-		HideRunningFiles: f.HideRunning,
-		MinFree:          int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics, Bandwidth: int64(f.Bandwidth),
+		HideRunningFiles: f.HideRunning, OwnKey: f.OwnKey,
+		MinFree: int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics, Bandwidth: int64(f.Bandwidth),
 		Batch: Batch{
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,
 			ParallelEnvironment: f.Batch.ParallelEnvironment, Pack: f.Batch.Pack, WholeNodes: f.Batch.WholeNodes,
+			Bwrap: f.Batch.Bwrap,
 			Slurm: slurm.Settings{
 				Cluster: f.Batch.Cluster, Environment: f.Batch.Environment,
 				MemoryOption: f.Batch.MemoryOption, CoresOption: f.Batch.CoresOption, GPUsOption: f.Batch.GPUsOption,

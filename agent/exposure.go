@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/batch"
 	"consort/shared/atomicfile"
 )
 
@@ -75,8 +76,11 @@ type exposureCache struct {
 	value Exposure
 }
 
-// knownExposure returns the exposure at the agent's start, or at the last trial job of the doctor.
-func (a *Agent) knownExposure() Exposure {
+// knownExposure returns what the jobs of some rules can do: as at the agent's start, or at the last trial job of the doctor.
+func (a *Agent) knownExposure(rules []batch.Confinement) Exposure {
+	if !a.hasJobsOutside(rules) {
+		return Exposure{}
+	}
 	c := &a.exposed
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,15 +92,32 @@ func (a *Agent) knownExposure() Exposure {
 	return c.value
 }
 
-// exposure returns what the jobs of this agent can do.
+// hasJobsOutside reports whether a rule runs jobs outside the sandbox. Without rules, it looks ahead to the first one.
+func (a *Agent) hasJobsOutside(rules []batch.Confinement) bool {
+	if len(rules) == 0 {
+		return !a.rt.Sandboxed && !a.sandboxAt(batch.Placement{}).Works()
+	}
+	return slices.ContainsFunc(rules, func(c batch.Confinement) bool { return !a.rt.InSandbox(c) })
+}
+
+// warnOfExposure logs what jobs on compute nodes can do with the agent's files.
+func (a *Agent) warnOfExposure() {
+	rules := a.policy.summary().sandboxes
+	if a.rt.IsLocal || len(rules) == 0 || !a.hasJobsOutside(rules) {
+		return
+	}
+	if warning := sharedFilesWarning(a.cfg); warning != "" {
+		a.logger.Warn(warning)
+	}
+}
+
+// exposure returns what jobs outside the sandbox can do.
 func (a *Agent) exposure() Exposure {
 	switch {
 	case a.cfg.IsPersonal(): // all its jobs are those of its owner
 		return Exposure{}
 	case a.cfg.Batch.System != systemLocal:
 		return a.cfg.ClusterExposure()
-	case a.rt.Sandboxed:
-		return Exposure{}
 	}
 	return a.cfg.exposureIf(func(string) bool { return true })
 }

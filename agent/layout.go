@@ -25,7 +25,7 @@ import (
 // ProtectionAdvice returns what the administrator can do so that jobs cannot read the key or change the policy.
 func (c *Config) ProtectionAdvice() string {
 	if c.Batch.System == systemLocal {
-		return `install bubblewrap (bwrap), or see "What a code can do" in docs/sites/security.md`
+		return SandboxAdvice
 	}
 
 	const page = `see "Protect the key and the policy" in docs/sites/security.md`

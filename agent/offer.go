@@ -29,7 +29,7 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 	if batchSystems[a.cfg.Batch.System].oneNode {
 		c.Nodes, c.GPUs = 1, part.NodeGPUs
 	}
-	if a.rt.Isolates {
+	if a.rt.CutsNetwork {
 		c.Features = append(c.Features, siteapi.FeatureIsolation)
 	}
 	if len(a.rt.Wrapper.MPI) > 0 {
@@ -63,7 +63,7 @@ func (a *Agent) totalCapacity() siteapi.Capacity {
 // part of the batch system that each selects. If the administrator has drained the site, it accepts none.
 func (a *Agent) offer() policySummary {
 	s := a.policy.summary()
-	s.exposure, s.suspects = a.knownExposure(), a.suspectedNodes()
+	s.exposure, s.suspects = a.knownExposure(s.sandboxes), a.suspectedNodes()
 	s.environments = a.rt.Environments.Known()
 	if drained, reason := status.Drained(a.cfg.State); drained {
 		s.drain, s.problem = true, siteapi.ProblemDrained
@@ -84,7 +84,7 @@ func (a *Agent) offer() policySummary {
 	s.accepts = slices.Clone(s.accepts)
 	blocked := 0
 	for i, p := range s.placements {
-		if s.accepts[i].Problem = a.policy.problem(s.accepts[i].Definition, p); s.accepts[i].Problem != "" {
+		if s.accepts[i].Problem = a.policy.problem(s.accepts[i].Definition, p, s.sandboxes[i]); s.accepts[i].Problem != "" {
 			blocked++
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/environment"
 	"consort/agent/policy"
+	"consort/agent/sandbox"
 	"consort/agent/software"
 	"consort/agent/stay"
 	"consort/shared/config"
@@ -46,6 +47,10 @@ type policyFile struct {
 	federation   string // its id; it is set with capabilities
 	site, system string // likewise
 	refusals     refusals
+
+	cfg            Config                              // likewise
+	sandboxAt      func(batch.Placement) sandbox.Proof // likewise
+	sandboxProblem func(batch.Placement) string        // likewise
 
 	mu      sync.Mutex
 	policy  *policy.Policy // the last one that could be read
@@ -231,9 +236,12 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Cores: size.Cores, MemoryBytes: size.MemoryBytes,
 		Duration: steps.LeastWallTime(d, lease), URLs: urls,
 		Fits: func(rule *policy.Rule) bool {
-			return steps.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
+			return steps.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == "" &&
+				(p.cfg.SandboxOf(rule) != batch.Inside || p.cfg.outsideNeed(d, lease, p.policy) == "")
 		},
-		Blocked: func(rule *policy.Rule) bool { return p.problem(rule.Subject(), PlacementOf(rule)) != "" },
+		Blocked: func(rule *policy.Rule) bool {
+			return p.problem(rule.Subject(), PlacementOf(rule), p.cfg.SandboxOf(rule)) != ""
+		},
 	})
 	if err != nil {
 		return job.Permission{}, err
@@ -242,7 +250,17 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 	permission, err := permissionOf(now, d)
 	rule := &now.Allow[number-1]
 	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), PlacementOf(rule)
-	permission.MaxDuration = rule.MaxDuration.Std()
+	permission.MaxDuration, permission.Sandbox = rule.MaxDuration.Std(), p.cfg.SandboxOf(rule)
+	if permission.Sandbox == batch.Inside {
+		if need := p.cfg.outsideNeed(d, lease, now); need != "" {
+			return permission, &policy.Refusal{Rule: number, Clause: "sandbox", Why: siteapi.NeedsOutside(need)}
+		}
+		proof := p.sandboxAt(permission.Placement)
+		if !proof.Works() { // a trial job has failed since the poll
+			return permission, job.ErrNoSandbox
+		}
+		permission.Hidden = proof.Hidden
+	}
 	if ids.IsPersonal(p.site) {
 		permission.StayRoom = stay.Room{} // the coordinators would refuse such results
 	}
@@ -257,8 +275,12 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 }
 
 // problem returns why a rule gets no jobs at the moment. It is empty if it does.
-func (p *policyFile) problem(definition string, where batch.Placement) string {
-	return cmp.Or(p.batchProblem(where), p.refusals.problem(definition, where))
+func (p *policyFile) problem(definition string, where batch.Placement, confinement batch.Confinement) string {
+	problem := cmp.Or(p.batchProblem(where), p.refusals.problem(definition, where))
+	if problem == "" && confinement == batch.Inside {
+		return p.sandboxProblem(where)
+	}
+	return problem
 }
 
 // permissionOf returns what a policy gives to a code under any rule.
@@ -288,11 +310,12 @@ type policySummary struct {
 	accepts []siteapi.AcceptRule
 	// placements are where the batch system runs the jobs of each rule.
 	placements []batch.Placement
-	urls       []string          // patterns of the URLs that may be fetched
-	data       []string          // URLs of the data folders
-	tags       []string          // words by which users choose sites
-	software   map[string]string // declared versions by name
-	containers []string          // features
+	sandboxes  []batch.Confinement // of each rule
+	urls       []string            // patterns of the URLs that may be fetched
+	data       []string            // URLs of the data folders
+	tags       []string            // words by which users choose sites
+	software   map[string]string   // declared versions by name
+	containers []string            // features
 	images     siteapi.Images
 	energy     *siteapi.Energy
 	tests      string // see siteapi.PollRequest.Tests
@@ -319,14 +342,16 @@ func (p *policyFile) summary() policySummary {
 
 	accepts := []siteapi.AcceptRule{}
 	var placements []batch.Placement
+	var sandboxes []batch.Confinement
 	for _, r := range now.Allow {
 		placements = append(placements, PlacementOf(&r))
+		sandboxes = append(sandboxes, p.cfg.SandboxOf(&r))
 		accepts = append(accepts, siteapi.AcceptRule{
 			Definition: r.Subject(), Keys: r.Keys, Digests: r.Digests, Versions: r.Versions, Drafts: r.Drafts, Owners: r.Owners,
 			MaxCores: r.MaxCores, MaxMemoryBytes: int64(r.MaxMemory), MaxSeconds: int64(r.MaxDuration.Std().Seconds()),
 		})
 	}
-	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
+	return policySummary{accepts: accepts, placements: placements, sandboxes: sandboxes, urls: now.Fetch.URLs, tags: now.Tags,
 		data: now.DataURLs(), software: now.Versions(), containers: append(now.Containers(), scriptFeatures(now)...), images: now.Images(),
 		energy: now.Energy.Factors(), tests: p.testsVersion(), packages: now.Packages, installs: p.offer}
 }

@@ -46,7 +46,7 @@ func TestPolicyFileLogsOncePerChange(t *testing.T) {
 		return policySummary{accepts: []siteapi.AcceptRule{}, drain: true, problem: "the site's policy cannot be read: " + why}
 	}
 	any := policySummary{accepts: []siteapi.AcceptRule{{Definition: "code", Versions: []string{siteapi.AnyVersion}}},
-		placements: make([]batch.Placement, 1)}
+		placements: make([]batch.Placement, 1), sandboxes: make([]batch.Confinement, 1)}
 	expect(broken("policy.toml: no such file or directory"), "level=ERROR", "no such file")
 	write(agenttest.AllowCode)
 	expect(any, "level=INFO", "reloaded the changed")
@@ -66,7 +66,7 @@ func TestPolicyFileLogsOncePerChange(t *testing.T) {
 	digests := []string{strings.Repeat("b", 64), strings.Repeat("a", 64)}
 	write("format = 1\n[[allow]]\ndefinition = \"code\"\ndigest = [\"" + strings.Join(digests, "\", \"") + "\"]\n")
 	expect(policySummary{accepts: []siteapi.AcceptRule{{Definition: "code", Digests: digests}},
-		placements: make([]batch.Placement, 1)}, "level=INFO",
+		placements: make([]batch.Placement, 1), sandboxes: make([]batch.Confinement, 1)}, "level=INFO",
 		"reloaded the changed")
 }
 

@@ -186,7 +186,9 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes
 	for i, p := range ready.placements {
-		if p.Partition != "" {
+		if ready.sandboxes[i] == batch.Inside {
+			r.Accepts[i].Capabilities = new(a.cfg.sandboxCapabilities(capabilities(p)))
+		} else if p.Partition != "" {
 			r.Accepts[i].Capabilities = new(capabilities(p))
 		}
 	}

@@ -46,9 +46,12 @@ type Trial struct {
 	Resources siteapi.Resources  // what is 0 is as small as the partition allows
 	RunLimit  time.Duration      // 0: a minute
 	MPI       bool               // the site's launcher starts the command once for each task
+	Sandbox   batch.Confinement  // as for a rule
 
 	// Observed gets what the site can observe of a script's reads, if the job has ended. It may be nil.
 	Observed func(observe.Report)
+
+	hidden *[]string // replaces the proof of the sandbox, for the job that is to give one
 }
 
 // BatchCheck examines the batch system of a site for package doctor. It works while the agent runs.
@@ -60,7 +63,7 @@ func NewBatchCheck(cfg Config) *BatchCheck {
 	return &BatchCheck{cfg.withDefaults()}
 }
 
-// Check checks that the batch system works, and that jobs cannot read the agent's files.
+// Check checks that the batch system works.
 func (b *BatchCheck) Check(ctx context.Context) []batch.Finding {
 	var found []batch.Finding
 	err := b.with(ctx, func(a *Agent) error {
@@ -73,18 +76,7 @@ func (b *BatchCheck) Check(ctx context.Context) []batch.Finding {
 				"for this account",
 		}}
 	}
-	if b.cfg.Batch.System == systemLocal && !b.cfg.IsPersonal() {
-		found = append(found, b.checkSandbox())
-	}
 	return found
-}
-
-func (b *BatchCheck) checkSandbox() batch.Finding {
-	if _, err := (&Agent{cfg: b.cfg, logger: b.cfg.Logger}).newSandbox(); err != nil {
-		return batch.Finding{Subject: "sandbox", Problem: "jobs run without a sandbox: " + err.Error(),
-			Fix: `install bubblewrap, or see "What a code can do" in docs/sites/security.md`}
-	}
-	return batch.Finding{Subject: "sandbox", Detail: "bubblewrap keeps jobs away from the agent's files"}
 }
 
 // with calls use with an agent that has only a batch system, and new folders below state and work. The list of jobs of
@@ -173,9 +165,15 @@ func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*job.Servi
 			return err
 		}
 
+		proof := a.sandboxAt(t.Placement)
+		if t.hidden != nil {
+			proof.Hidden = *t.hidden
+		} else if t.Sandbox == batch.Inside && !proof.Works() {
+			return ErrNoSandbox
+		}
 		a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (job.Permission, error) {
 			permission, err := permissionOf(cmp.Or(t.Policy, new(policy.Policy)), d)
-			permission.Placement = t.Placement
+			permission.Placement, permission.Sandbox, permission.Hidden = t.Placement, t.Sandbox, proof.Hidden
 			return permission, err
 		}
 		lease.Owner = trialName

@@ -17,10 +17,11 @@ import (
 // TestReleasedKeysOfRecord: the record consists of the values of several packages. An equal key in two of them would be
 // dropped in silence, and a changed key would lose what a released agent has stored.
 func TestReleasedKeysOfRecord(t *testing.T) {
-	const released = "adopted argv askedVersions cacheDir cutNetwork dataFolders end endedByAgent endings estimated facts " +
-		"failure fence final hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked manifest " +
+	const released = "adopted argv askedVersions cacheDir caches cutNetwork dataFolders end endedByAgent endings estimated facts " +
+		"failure fence final hidden hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked " +
+		"manifest " +
 		"manifestSize maxOutput mayRun moveReason nest noArray noReport onlyNode ownBatchJob packages part placement reads ready " +
-		"recall removed restored rule seedLine slurm start stayRoom umask unobserved uploadNode"
+		"recall removed restored rule sandbox scratch seedLine slurm start stayRoom umask unobserved uploadNode"
 
 	var keys []string
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[record]()) {

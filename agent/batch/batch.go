@@ -53,6 +53,14 @@ type Spec struct {
 	ReadOnlyDir string // folder next to WorkDir that the code must not change, absolute; may be empty
 	Wrapper     string // absolute path of the script that WriteWrapper wrote
 
+	Sandbox Confinement `json:",omitempty"`
+	// Hidden has patterns for further paths that a sandbox hides, such as the socket of the batch system.
+	Hidden []string `json:",omitempty"`
+	// Scratch is a folder of the node in whose place a sandbox shows the job's temporary folder; may be empty.
+	Scratch string `json:",omitempty"`
+	// Caches has the cache folders of all users, which a sandbox hides; absolute and without links, or empty.
+	Caches string `json:",omitempty"`
+
 	DataFolders []string // with the site's data and software, absolute; a sandbox protects them, or links to them
 	// CacheDir is the cache folder of the job's owner, absolute and without links; may be empty. Its parent is one of
 	// DataFolders. A sandbox makes it writable, and hides the folders next to it.

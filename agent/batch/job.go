@@ -85,6 +85,9 @@ func (j *Job) Renew(spec Spec) *Job {
 }
 
 func (t *Tracker) newJob(spec Spec, ref Ref, onChange func()) *Job {
+	if !t.direct { // local gives the starter to its shell
+		spec = spec.withStarter()
+	}
 	j := &Job{
 		tracker: t, spec: spec, onChange: onChange, since: time.Now(),
 		cancelWait: retry.Backoff{First: 20 * time.Second, Max: 5 * time.Minute},

@@ -127,10 +127,24 @@ exec_in_lane() {
 
 	# In a session of its own, a code that signals its process group ends no other attempt.
 	# shellcheck disable=SC2046 # it may be missing
-	set -- $(command -v setsid) /bin/sh "$dir/wrapper"
+	set -- $(command -v setsid) /bin/sh "$script"
 	[ -z "$own_cpus" ] || set -- taskset -c "$own_cpus" "$@"
 	exec "$@"
 }
+
+# find_script: sets script to the wrapper or the starter of the attempt, and claim to the starter's sign that it has run.
+find_script() {
+	script=$dir/wrapper claim=
+	[ -n "$starters" ] || return 0
+	attempt=${dir%/*}
+	script=$starters/${attempt##*/}/wrapper claim=$starters/${attempt##*/}/claim
+}
+
+# note_left: the code may have put a link in the place of the file, which noclobber does not follow.
+note_left() (
+	set -C
+	command : >"$dir/left"
+)
 
 # judge_end: sets outcome after the end of the wrapper. Who sent TERM or KILL, only the batch system can say, and only
 # after the end of the batch job. So a runner with one lane ends then, and also after a kill for memory, which the
@@ -151,12 +165,12 @@ judge_end() {
 	esac
 
 	if [ -e "$dir/abort" ] && [ "$ended_by" = missing ]; then
-		command : >"$dir/left"
+		note_left
 	elif [ "$lanes" = 1 ]; then
 		outcome=$((status > 128 ? status : 1))
 	else
 		sleep 1 # a batch system signals one process after the other
-		[ "$cause" != - ] || command : >"$dir/left"
+		[ "$cause" != - ] || note_left
 	fi
 }
 
@@ -164,9 +178,10 @@ judge_end() {
 run_attempt() {
 	pid='' caught='' cause=- outcome=0 own_group=${group:-}/consort-attempt-$key
 	@SIGNALS@
-	if [ ! -e "$dir/started" ] && echo "$name $index $id" >"$dir/packed" && [ ! -e "$dir/abort" ]; then
+	find_script
+	if [ ! -e "$dir/started" ] && [ ! -e "$claim" ] && echo "$name $index $id" >"$dir/packed" && [ ! -e "$dir/abort" ]; then
 		if [ "$lanes" = 1 ]; then
-			/bin/sh "$dir/wrapper" 8>&- &
+			/bin/sh "$script" 8>&- &
 		else
 			(exec_in_lane) 8>&- &
 		fi

@@ -50,7 +50,7 @@ type Exit struct {
 	Start, End time.Time     // when the files started and exit were written; Start is zero if there is no file started
 	CPU        time.Duration // user and system time of all processes that have ended
 	Error      string        // a problem of the site, one of errorPattern, or empty; see Problem
-	Refused    string        // with the Error sync: the first file that could not be written, and why; may be empty
+	Refused    string        // with the Error sync or sandbox: what could not be written or started, and why; may be empty
 	Cause      Cause         // OverRunLimit, OutOfMemory, Cancelled if the wrapper got TERM, or Exited
 }
 
@@ -61,6 +61,8 @@ func (e *Exit) Problem() string {
 		return ""
 	case "sync":
 		return "the code has ended, but its outputs could not be written to the site's disk" + suffix(": ", e.Refused)
+	case "sandbox":
+		return SandboxProblem + " on " + e.Host + suffix(": ", e.Refused)
 	}
 	return "the code could not be started at the site: " + e.Error
 }
@@ -139,8 +141,11 @@ func ReadExit(dir string) (*Exit, error) {
 		return nil, err
 	}
 	e.End = end
-	if e.Error == "sync" {
+	switch e.Error {
+	case "sync":
 		e.Refused = readRefused(dir)
+	case "sandbox":
+		e.Refused = readSandboxError(dir)
 	}
 	if _, start, err := readMarker(dir, StartedFile); err == nil && !start.After(end) {
 		e.Start = start
@@ -311,7 +316,7 @@ func parseStarted(data []byte) (*Started, error) {
 	return &s, nil
 }
 
-var errorPattern = lazyregexp.New(`^(-|workdir|stdin|stdout|stderr|signal|sync)$`)
+var errorPattern = lazyregexp.New(`^(-|workdir|stdin|stdout|stderr|signal|sync|sandbox)$`)
 
 var causePattern = lazyregexp.New(`^(-|run-limit|out-of-memory|signal)$`)
 

@@ -59,6 +59,9 @@ type Notice struct {
 //go:embed notice.sh
 var noticeText string
 
+//go:embed preemption.sh
+var preemptionText string
+
 // noticeScript returns the functions of the wrapper that give the notice. It is empty for a code without checkpoints.
 func (p Program) noticeScript() string {
 	n := p.Notice
@@ -75,7 +78,7 @@ func (p Program) noticeScript() string {
 		"@AFTER@", fmt.Sprint(n.After.Milliseconds()/10), "@STEP@", fmt.Sprint(int(max(1, n.Step.Seconds()))),
 		"@LIMIT@", fmt.Sprint(int64(n.Limit.Seconds())),
 		"@DOWNTIME@", fmt.Sprint(max(0, n.Downtime.Unix())), "@LATEST@", fmt.Sprint(max(0, n.Latest.Unix())),
-	).Replace(noticeText)
+	).Replace(preemptionText + noticeText)
 }
 
 // awaitNoticeScript returns the lines of the wrapper that follow the start of a code with checkpoints.

@@ -37,11 +37,6 @@ trap 'warned USR1' USR1
 trap 'warned USR2' USR2
 trap 'warned XCPU' XCPU
 
-# expects WORD: whether the adapter has named one of the habits of a batch system that notice.go lists.
-expects() {
-	case ,${CONSORT_PREEMPTION:-}, in *,"$1",*) return 0 ;; esac
-	return 1
-}
 own_signal=@SIGNAL_OF_CODE@
 # A script must keep TERM: a pool of Python ends its workers with that signal, and would wait for ever.
 if ! @TO_GROUP@ && [ "$own_signal" != TERM ] && expects @TERM_REACHES@; then
@@ -70,45 +65,20 @@ await_notice() {
 	done
 }
 
-# with_slurm COMMAND...: prefers the agent's version of Slurm's commands to one in /usr/bin.
-with_slurm() (
-	PATH=${srun:+${srun%/*}:}$PATH
-	"$@"
-)
+# note NAME: creates an empty file in the attempt's folder.
+note() { command : >"$dir/$1"; }
 
-# is_preempted: asks Slurm whether a grace time has begun. The status is 2 if there is no answer.
-is_preempted() {
-	when=$(with_slurm squeue --noheader --jobs="$id" --Format=PreemptTime) || return 2
-	case $when in *[0-9]*) return 0 ;; esac
-	return 1
-}
-
-# await_grace_time: at the start of a grace time, Slurm sends TERM only to the steps of a job, so an idle step waits for
-# it. The kind of step that salloc uses for its shell takes neither resources nor a number from the steps of the code.
-# Slurm ends it with the job.
-await_grace_time() {
-	trap '' HUP USR1 USR2 XCPU
-	cd / || return
-	while :; do
-		with_slurm srun --interactive --nodes=1 --ntasks=1 --mpi=none --quiet /bin/sh -c \
-			'trap "" HUP INT QUIT USR1 USR2 XCPU ALRM; exec sleep 2000000000' </dev/null >/dev/null 2>&1
-		status=$?
-		[ ! -e "$dir/notice" ] || return 0
-		[ "$status" = 143 ] || break
-		is_preempted # the code may have signalled its own steps
-		[ "$?" = 1 ] || { give_notice batch-system; return 0; }
-	done
-	command : >"$dir/unwatched"
-}
-
-# ask_about_preemption: a script can end because its srun has saved in a grace time, before this wrapper knows of it.
+# ask_about_preemption: a script can end in a grace time, before this wrapper knows of it. Its srun may have saved, or
+# it got the signal first.
 ask_about_preemption() {
 	[ ! -e "$dir/notice" ] && [ -n "${SLURM_JOB_ID:-}" ] || return 0
-	is_preempted
-	case $? in
-	0) echo batch-system >"$dir/notice" ;;
-	2) ! with_slurm command -v srun >/dev/null || command : >"$dir/unanswered" ;;
-	esac
+	if [ -z "${CONSORT_SANDBOX:-}" ]; then
+		ask_slurm
+	else
+		echo ask # the starter
+		until [ -e "$dir/asked" ]; do sleep 0.1; done
+	fi
+	[ ! -e "$dir/preempted" ] || echo batch-system >"$dir/notice"
 }
 
 # start_notifiers: runs after the start of the code.
@@ -116,7 +86,7 @@ start_notifiers() {
 	[ -z "$caught" ] || give_notice batch-system # a signal came during the start
 	await_notice &
 	notifier=$!
-	expects term-to-steps || return 0
+	expects term-to-steps && [ -z "${CONSORT_SANDBOX:-}" ] || return 0 # otherwise the starter waits for it
 	await_grace_time &
 	notifier="$notifier $!"
 }

@@ -8,7 +8,7 @@
 find_srun() {
 	sruns=
 	companions=
-	[ -n "${SLURM_JOB_ID:-}" ] && [ -z "${CONSORT_BATCH_ID:-}" ] && find_leftovers || return 1
+	[ -n "${SLURM_JOB_ID:-}" ] && [ -z "${CONSORT_BATCH_ID:-}${CONSORT_SANDBOX:-}" ] && find_leftovers || return 1
 	for process in $found; do
 		read -r stat 2>/dev/null <"$process/stat" || continue
 		process=${process#/proc/}

@@ -123,8 +123,8 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	}
 
 	// The name covers all that the script depends on, so the script of a waiting runner never changes.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q %v %d %v %v", runnerVersion, t.cfg.Work, spec.Owner,
-		spec.Placement.Key(), spec.Resources, p.lanes, part.LongestWall, r.RunLimit == 0))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q %v %d %v %v%s", runnerVersion, t.cfg.Work, spec.Owner,
+		spec.Placement.Key(), spec.Resources, p.lanes, part.LongestWall, r.RunLimit == 0, spec.Sandbox))
 	r.Name = fmt.Sprintf("%s%x-%d", prefix, sum[:12], wholeSeconds(r.RunLimit))
 	r.Dir = filepath.Join(t.cfg.Work, packsFolder, r.Name)
 	r.WorkDir, r.TmpDir, r.ReadOnlyDir, r.Wrapper = r.Dir, "", "", filepath.Join(r.Dir, WrapperFile)
@@ -174,7 +174,12 @@ func (p *packPlan) script(work, indexVariable string) []byte {
 	}
 
 	r := p.runner
+	starters := ""
+	if r.Sandbox == Inside {
+		starters = filepath.Join(work, startersFolder)
+	}
 	return []byte(strings.NewReplacer(
+		"@STARTERS@", quote(starters),
 		"@WORK@", quote(work), "@NAME@", quote(r.Name), "@PACK@", quote(r.Dir), "@INDEX@", index,
 		"@TICKETS@", quote(filepath.Join(work, packsFolder, familyOf(r.Name))),
 		"@LANES@", fmt.Sprint(p.lanes), "@CORES@", fmt.Sprint(max(1, p.each.Cores)), "@GPUS@", fmt.Sprint(p.each.GPUs),

@@ -10,6 +10,7 @@ work=@WORK@
 name=@NAME@
 pack=@PACK@
 tickets=@TICKETS@
+starters=@STARTERS@ # empty if the attempts run outside the sandbox
 index=@INDEX@
 lanes=@LANES@ cores=@CORES@ gpus=@GPUS@ memory=@MEMORY@ # attempts side by side, and what each of them has
 limit=@LIMIT@ wall=@WALL@ least=@LEAST@ # the run limit of the pack; the wall time requested, and the least one accepted

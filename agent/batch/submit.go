@@ -56,6 +56,10 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 		return err
 	}
 
+	if err := t.writeStarter(j.spec); err != nil {
+		return fmt.Errorf("write the script that starts the sandbox: %w", err)
+	}
+
 	// The adapter refuses a wrong job, but does not see the members of an array or a pack.
 	canShare := (t.arraySystem != nil || t.cfg.Pack) && j.spec.Validate() == nil && CheckWrapper(j.spec.Wrapper) == nil
 	canShare = canShare && j.spec.JobScript == nil

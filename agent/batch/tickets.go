@@ -278,7 +278,7 @@ func (t *Tracker) followTaken(j *Job, k *ticket, taken time.Time) {
 
 // replaceTicket writes a ticket again that was taken in vain, unless there is no wrapper to run.
 func (t *Tracker) replaceTicket(j *Job, k *ticket) {
-	_, err := os.Lstat(j.spec.Wrapper)
+	_, err := os.Lstat(filepath.Join(j.spec.Dir, WrapperFile))
 	isDeleted := errors.Is(err, fs.ErrNotExist)
 	t.mu.Lock()
 	if k.deleted = isDeleted; isDeleted {

@@ -17,6 +17,9 @@ type TrackerConfig struct {
 	Logger *slog.Logger // nil: nothing is logged
 	Work   string       // the work folder, which contains the folders of all jobs; empty: no arrays are submitted
 
+	// Starter returns the script that starts a job in the sandbox, on a compute node. nil: such jobs are refused.
+	Starter func(Spec) (string, error)
+
 	HasJobScripts bool // the site is personal, so its jobs can be trusted with the files of arrays
 
 	Pack       bool // equal jobs share batch jobs; it needs Work, and a System that is no Notifier

@@ -20,6 +20,12 @@ done
 if [ -n "${SLURM_CONSORT_LANE:-}" ] || [ "${SLURM_JOB_ID:-}" = "${SLURM_ARRAY_JOB_ID:--}" ]; then
 	set -- "$@" SCANCEL_NAME="consort-$job-$epoch" SCANCEL_VERBOSE=true
 fi
+# In the sandbox, mpirun cannot reach Slurm. It starts its tasks itself, and as many as Slurm would.
+if [ -n "${CONSORT_SANDBOX:-}" ] && [ -n "${SLURM_JOB_ID:-}" ]; then
+	set -- "$@" OMPI_MCA_ras=^slurm OMPI_MCA_plm=^slurm OMPI_MCA_orte_set_default_slots="${SLURM_NTASKS:-1}" \
+		PRTE_MCA_ras=^slurm PRTE_MCA_plm=^slurm PRTE_MCA_prte_set_default_slots="${SLURM_NTASKS:-1}" \
+		HYDRA_BOOTSTRAP=fork I_MPI_HYDRA_BOOTSTRAP=fork
+fi
 # Open MPI would move the tasks of all lanes to the first cores of the node.
 [ -z "${CONSORT_LANE:-}" ] ||
 	set -- "$@" OMPI_MCA_hwloc_base_binding_policy=none PRTE_MCA_hwloc_default_binding_policy=none

@@ -30,6 +30,7 @@ watcher_dir=@WATCHER@
 
 @ID@
 @MARKERS@
+[ -z "${CONSORT_SANDBOX:-}" ] || announce() { echo "$1"; } # the starter passes it on
 refresh
 until_written claim_start
 until_written write_started

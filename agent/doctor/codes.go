@@ -60,7 +60,7 @@ func (t *trials) checkCode(ctx context.Context, site agent.Config, name string) 
 	if code == nil || !reflect.DeepEqual(t.where, agent.PlacementOf(rule)) {
 		return nil
 	}
-	return TryReports(ctx, t.system, t.placed(agent.Trial{Code: code}))
+	return TryReports(ctx, t.system, t.placed(agent.Trial{Code: code, Sandbox: site.SandboxOf(rule)}))
 }
 
 func notChecked(check string, why error) Result {

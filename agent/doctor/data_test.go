@@ -39,7 +39,7 @@ func TestDataOnNodes(t *testing.T) {
 	argv := trialCommand(site)
 	for _, lacks := range []bool{false, true} {
 		output, err := exec.Command(argv[0], argv[1:]...).Output()
-		got := fmt.Sprint(readTrial(site, string(output)))
+		got := fmt.Sprint(readTrial(site, string(output), false))
 		if err != nil || strings.Contains(got, "the compute node does not have") != lacks {
 			t.Errorf("lacks %v: %s, %v", lacks, got, err)
 		}

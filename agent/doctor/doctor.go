@@ -5,6 +5,7 @@
 //   - site.go: files and disk; fileserver.go: network file systems
 //   - trials.go: the batch system, by trial jobs
 //   - protection.go: what a job sees, and what it can do with the agent's files
+//   - sandbox.go: whether the sandbox holds, and which rules use it
 //   - data.go: data folders
 //   - software.go: modules, conda environments and containers; codes.go: the software of the allowed codes
 //   - report.go: what somebody needs to help
@@ -42,6 +43,8 @@ type Batch interface {
 	Check(ctx context.Context) []batch.Finding
 	// Capabilities returns what the site offers to one job with a placement.
 	Capabilities(ctx context.Context, where batch.Placement) (siteapi.Capabilities, error)
+	// TrySandbox returns nil if the jobs of a placement can have the sandbox, and an agent.ErrNoSandbox if they cannot.
+	TrySandbox(ctx context.Context, where batch.Placement) error
 	// Run runs a trial job, and returns its standard output. See trial.Run for its errors.
 	Run(ctx context.Context, t agent.Trial) (output string, err error)
 }

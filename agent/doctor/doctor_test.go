@@ -31,6 +31,8 @@ type queue struct {
 
 func (q queue) Check(context.Context) []batch.Finding { return []batch.Finding{{Subject: "sbatch"}} }
 
+func (q queue) TrySandbox(context.Context, batch.Placement) error { return agent.ErrNoSandbox }
+
 func (q queue) Capabilities(context.Context, batch.Placement) (siteapi.Capabilities, error) {
 	return q.has, nil
 }

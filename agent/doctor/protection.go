@@ -26,8 +26,8 @@ func trialCommand(site agent.Config) []string {
 		[]string{site.KeyFile, home, site.Policy}, site.TrustedFiles())
 }
 
-// readTrial interprets the output of trialScript.
-func readTrial(site agent.Config, output string) []Result {
+// readTrial interprets the output of trialScript. isProtected is whether all other jobs run in the sandbox.
+func readTrial(site agent.Config, output string, isProtected bool) []Result {
 	seen := map[string][]string{}
 	for line := range strings.Lines(output) {
 		if word, value, _ := strings.Cut(strings.TrimSpace(line), " "); value != "" {
@@ -57,11 +57,11 @@ func readTrial(site agent.Config, output string) []Result {
 			writes = append(writes, path)
 		}
 	}
-	return append(all, checkProtection(site, seen["reads"], writes, seen["home"]))
+	return append(all, checkProtection(site, seen["reads"], writes, seen["home"], isProtected))
 }
 
 // checkProtection judges what a job can do with the agent's files, and stores that for the agent.
-func checkProtection(site agent.Config, reads, writes, home []string) Result {
+func checkProtection(site agent.Config, reads, writes, home []string, isProtected bool) Result {
 	const check = "protection"
 	stored := ""
 	if err := site.StoreExposure(agent.Exposure{ReadsKey: len(reads) > 0, ChangesPolicy: len(writes) > 0}); err != nil {
@@ -78,6 +78,9 @@ func checkProtection(site agent.Config, reads, writes, home []string) Result {
 	if len(access) > 0 && site.IsPersonal() {
 		return ok(check, "note: your jobs can read the site's key and change its policy, just as they can read "+
 			"and change all your other files")
+	} else if len(access) > 0 && isProtected {
+		return ok(check, "the sandbox keeps jobs from the site's key and policy; a job outside it could "+
+			strings.Join(access, " and ")+stored)
 	} else if len(access) > 0 {
 		return problem(check, "a job can "+strings.Join(access, " and ")+stored, site.ProtectionAdvice())
 	}

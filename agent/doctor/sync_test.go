@@ -22,7 +22,7 @@ func TestSyncOfBusyBox(t *testing.T) {
 		argv := trialCommand(site)
 		argv[2] = strings.ReplaceAll(argv[2], "/bin/sync", program)
 		output, err := exec.Command(argv[0], argv[1:]...).Output()
-		if got := fmt.Sprint(readTrial(site, string(output))); err != nil || strings.Contains(got, "BusyBox") != want {
+		if got := fmt.Sprint(readTrial(site, string(output), false)); err != nil || strings.Contains(got, "BusyBox") != want {
 			t.Errorf("with %s: %s, %v; want a problem: %v", program, got, err, want)
 		}
 	}

@@ -26,7 +26,11 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 	}
 
 	hasRun := false
-	for _, t := range trialsOf(cfg, site) {
+	placements := trialsOf(cfg, site)
+	if !site.IsPersonal() {
+		all = append(all, listOutside(site, placements[0].policy)...)
+	}
+	for _, t := range placements {
 		has, err := system.Capabilities(ctx, t.where)
 		if err != nil {
 			all = append(all, t.problem("trial job", err))
@@ -50,11 +54,21 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		case err != nil:
 			all = append(all, t.problem("trial job", err))
 			continue
-		case hasRun:
-			all = append(all, ok("trial job", "it also ran"+t.forRule()))
-		default:
-			all, hasRun = slices.Concat(all, readTrial(site, output), reads, t.checkPackages(site, output), t.checkSoftware(ctx)), true
 		}
+
+		var sandbox []Result
+		isProtected := false
+		if !site.IsPersonal() {
+			result, works := t.checkSandbox(ctx, site)
+			sandbox, isProtected = []Result{result}, works && allDemandSandbox(site, t.policy)
+		}
+		if hasRun {
+			all = append(all, ok("trial job", "it also ran"+t.forRule()))
+		} else {
+			all = slices.Concat(all, readTrial(site, output, isProtected), reads, t.checkPackages(site, output), t.checkSoftware(ctx))
+			hasRun = true
+		}
+		all = append(all, sandbox...)
 		if !site.IsPersonal() { // its owner would pay for a GPU, and starts tasks in scripts
 			all = append(all, t.runLarger(ctx, has)...)
 		}

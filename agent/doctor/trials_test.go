@@ -120,7 +120,7 @@ func TestReportLeavesOutWrongSettings(t *testing.T) {
 
 func TestOwnerCanChangeReadOnlyPolicy(t *testing.T) {
 	site := agent.Config{State: t.TempDir(), File: "agent.toml", Batch: agent.Batch{System: "slurm"}}
-	all := readTrial(site, "sees "+t.TempDir()+"/policy.toml\n")
+	all := readTrial(site, "sees "+t.TempDir()+"/policy.toml\n", false)
 	if got := all[len(all)-1]; got.OK || !strings.Contains(got.Problem, "policy.toml") {
 		t.Errorf("got %+v, want that a job can write the policy", got)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/shared/atomicfile"
 	"consort/shared/lazyregexp"
@@ -166,5 +167,10 @@ func (f Folder) Remove(name string) error {
 }
 
 func (f Folder) removeFiles(name string) error {
-	return errors.Join(jobfile.RemoveAll(f.jobDir(name), f.jobDir(name)), jobfile.RemoveAll(f.dir(name), f.dir(name)))
+	return errors.Join(f.removeJob(name), jobfile.RemoveAll(f.dir(name), f.dir(name)))
+}
+
+// removeJob removes the files of the batch job that has installed an environment.
+func (f Folder) removeJob(name string) error {
+	return errors.Join(batch.RemoveStarter(f.jobDir(name)), jobfile.RemoveAll(f.jobDir(name), f.jobDir(name)))
 }

@@ -56,8 +56,10 @@ func (s *Store) begin(ctx context.Context, r *Request, in *Installation) error {
 	if err := s.writeWrapper(r, in); err != nil {
 		return err
 	}
-	if r.LoginNode && !s.IsLocal {
-		return r.runHere(ctx, in)
+	if command, err := s.commandHere(r, in); err != nil {
+		return err
+	} else if command != nil {
+		return r.runHere(ctx, in, command)
 	}
 	if err := r.save(in); err != nil {
 		return err
@@ -151,10 +153,27 @@ func (r *Request) await(ctx context.Context, job *batch.Job, changed <-chan stru
 	}
 }
 
-// runHere runs the wrapper on the agent's machine.
-func (r *Request) runHere(ctx context.Context, in *Installation) error {
+// commandHere returns the command that installs on the agent's machine, or nil if a batch job must do that.
+func (s *Store) commandHere(r *Request, in *Installation) ([]string, error) {
 	spec := r.spec(in)
-	cmd := exec.CommandContext(ctx, "/bin/sh", spec.Wrapper)
+	switch {
+	case !r.LoginNode || s.IsLocal:
+		return nil, nil
+	case spec.Sandbox != batch.Inside:
+		return []string{"/bin/sh", spec.Wrapper}, nil
+	case s.SandboxHere() == nil:
+		s.Logger.Warn("a batch job installs packages in spite of packages.login_node, because their rule demands the " +
+			"sandbox, and this machine has none without a network")
+		return nil, nil
+	}
+	spec.CutNetwork = true
+	return s.SandboxHere().Command(spec)
+}
+
+// runHere runs the wrapper on the agent's machine.
+func (r *Request) runHere(ctx context.Context, in *Installation, command []string) error {
+	spec := r.spec(in)
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Env, cmd.SysProcAttr = []string{"PATH=" + policy.DefaultPath}, &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, CancelTime
 	r.Started("")

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
-	"consort/agent/jobfile"
+	"consort/agent/sandbox"
 	"consort/shared/failpoint"
 	"consort/shared/packages"
 	"consort/shared/retry"
@@ -40,6 +40,9 @@ const (
 
 // Store provides environments to the attempts of one agent.
 type Store struct {
+	// SandboxHere returns the sandbox for Request.LoginNode, which can cut the network, or nil.
+	SandboxHere func() *sandbox.Sandbox
+
 	Batch   *batch.Tracker
 	IsLocal bool // the batch system is local
 	Logger  *slog.Logger
@@ -322,7 +325,7 @@ func (s *Store) complete(ctx context.Context, r *Request, in *Installation) erro
 	if err := r.save(in); err != nil {
 		return err
 	}
-	_ = jobfile.RemoveAll(r.jobDir(in.Name), r.jobDir(in.Name)) // or it goes with the environment
+	_ = r.removeJob(in.Name) // or it goes with the environment
 	s.Logger.Info("installed packages", "code", r.Code, "folder", r.dir(in.Name), "bytes", in.Bytes, "files", in.Files)
 	return nil
 }

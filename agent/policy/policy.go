@@ -71,6 +71,9 @@ type Rule struct {
 	MaxDuration config.Duration `toml:"max_duration,omitempty"` // greatest run limit of a job; 0: no limit
 	MaxOutput   config.Size     `toml:"max_output,omitempty"`   // of all outputs of an attempt; 0: no limit
 
+	// Sandbox demands or forbids the sandbox. nil: a rule with keys demands it, and others have the batch system's default.
+	Sandbox *bool `toml:"sandbox,omitempty"`
+
 	// Where and on whose account the batch system runs the jobs; empty: its defaults.
 	Partition string   `toml:"partition,omitempty"`
 	Account   string   `toml:"account,omitempty"`
@@ -101,7 +104,7 @@ type Request struct {
 type Refusal struct {
 	Rule int // number of the rule in the file, from 1; 0: no rule is for the definition
 	// Clause is the key of the clause: definition, keys, drafts, digest, version, owners, max_cores, max_memory,
-	// max_duration, max_output, fetch.urls or tests.
+	// max_duration, max_output, sandbox, fetch.urls or tests.
 	Clause string
 	Why    string // for people
 }

@@ -27,7 +27,7 @@ var errNotConfirmed = errors.New("nothing was changed")
 // allowFlags are the flags of "consort-agent allow".
 type allowFlags struct {
 	configFile                        string
-	yes                               bool
+	yes, noSandbox                    bool
 	rule                              policy.Rule
 	maxDuration, maxMemory, maxOutput string
 	wait                              time.Duration
@@ -54,6 +54,10 @@ With --scripts, it allows whatever that person starts with "consort run". Users
 print their key with "consort key". Get the key from the user directly, not from
 a coordinator.
 
+The jobs run in the site's sandbox if a trial job proves that it works, unless the
+code declares several nodes, a launcher or a container. A rule with --key gets no
+jobs without the sandbox. --no-sandbox gives the jobs this whole account.
+
 If this account cannot change the policy, the command prints the rule so that the
 file's owner can add it. A running agent applies a change within seconds.`,
 		Example: `  consort-agent allow periodogram
@@ -74,6 +78,8 @@ file's owner can add it. A running agent applies a change within seconds.`,
 		"public `KEY`; repeatable")
 	f.BoolVar(&flags.rule.Scripts, "scripts", false, "allow the scripts of the user whose key is given with "+
 		"--key; leave out NAME")
+	f.BoolVar(&flags.noSandbox, "no-sandbox", false, "run the jobs outside the sandbox, with access to the site's "+
+		"key and to all other jobs")
 	f.StringSliceVar(&flags.rule.Owners, "owners", nil, "comma-separated `USERS` whose jobs are allowed (default: all)")
 	f.StringVar(&flags.maxDuration, "max-duration", "", "longest `TIME` limit that a job may ask for, such as 2h")
 	f.Var(flagvalue.Whole(&flags.rule.MaxCores, 0), "max-cores", "maximum `NUMBER` of cores per job")
@@ -120,6 +126,7 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	}
 	flags.rule.Definition, flags.rule.Digests = bundle.Definition.Name, []string{bundle.Digest}
 	flags.rule.Drafts = ids.IsDraft(ref) || strings.HasSuffix(ref, "@"+ids.NewestDraft)
+	note := flags.chooseSandbox(cmd, site, bundle.Definition)
 	text, err := flags.ruleText(site)
 	if err != nil {
 		return err
@@ -132,7 +139,7 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	showChanges(cmd, site, ref, bundle, flags.rule)
 	flags.warn(out, bundle.Definition)
 	warnOfPackages(out, site, bundle.Definition.Lock)
-	if err := flags.confirmAndAdd(cmd, site, text); err != nil {
+	if err := flags.confirmAndAdd(cmd, site, text, note); err != nil {
 		return err
 	}
 	return flags.trySoftware(cmd, site, bundle)
@@ -144,13 +151,14 @@ func (f *allowFlags) allowKeys(cmd *cobra.Command, site agent.Config, ref string
 			`"consort key"`)
 	}
 	f.rule.Definition, f.rule.Drafts = strings.CutSuffix(ref, "@"+ids.NewestDraft)
+	note := f.chooseSandbox(cmd, site, nil)
 	text, err := f.ruleText(site)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "Whoever has one of these keys can run any program at this site, under the "+
 		"account that runs the jobs.")
-	return f.confirmAndAdd(cmd, site, text)
+	return f.confirmAndAdd(cmd, site, text, note)
 }
 
 func (f *allowFlags) ruleText(site agent.Config) (string, error) {
@@ -158,8 +166,11 @@ func (f *allowFlags) ruleText(site agent.Config) (string, error) {
 	return text, cmp.Or(err, allow.Check(site.Policy, text))
 }
 
-func (f *allowFlags) confirmAndAdd(cmd *cobra.Command, site agent.Config, text string) error {
+func (f *allowFlags) confirmAndAdd(cmd *cobra.Command, site agent.Config, text, note string) error {
 	fmt.Fprintf(cmd.OutOrStdout(), "\nThe rule for %s:\n\n%s\n", site.Policy, text)
+	if note != "" {
+		fmt.Fprintln(cmd.OutOrStdout(), note)
+	}
 	if !f.yes && !confirm(cmd) {
 		return errNotConfirmed
 	}
@@ -200,7 +211,7 @@ func (f *allowFlags) trySoftware(cmd *cobra.Command, site agent.Config, code *de
 	fmt.Fprintln(out, "Checking that the code's software is available.")
 	ctx, cancel := context.WithTimeout(cmd.Context(), f.wait)
 	defer cancel()
-	trial := agent.Trial{Policy: p, Code: code, Placement: agent.PlacementOf(&f.rule)}
+	trial := agent.Trial{Policy: p, Code: code, Placement: agent.PlacementOf(&f.rule), Sandbox: site.SandboxOf(&f.rule)}
 	for _, r := range doctor.TryReports(ctx, agent.NewBatchCheck(site), trial) {
 		if r.OK {
 			fmt.Fprintf(out, "%s: %s\n", r.Check, r.Detail)

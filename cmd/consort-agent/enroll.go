@@ -120,8 +120,8 @@ func proposeLayout(cmd *cobra.Command, configFile string) error {
 		fmt.Fprintf(out, "\nThe work directory is on a local disk. If the compute nodes do not mount that disk, "+
 			"set work in agent.toml\nto a directory that they mount, such as %s.\n", filepath.Join(home, "consort-jobs"))
 	} else if e := site.ClusterExposure().String(); e != "" {
-		fmt.Fprintf(out, "\nThis site is not protected: while the agent's files are in this directory, jobs can "+
-			"probably %s.\n→ %s\n",
+		fmt.Fprintf(out, "\nWhile the agent's files are in this directory, jobs outside the sandbox can probably %s.\n"+
+			"\"consort-agent doctor\" shows whether the site has the sandbox. If a code must run without it:\n→ %s\n",
 			e, site.ProtectionAdvice())
 	}
 	return nil

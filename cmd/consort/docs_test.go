@@ -96,6 +96,28 @@ func TestReadmeWorks(t *testing.T) {
 	checkMetricNames(t, dev)
 }
 
+// TestReadmeNeedsNoBubblewrap runs the blocks of the README with all programs of the machine but that one.
+func TestReadmeNeedsNoBubblewrap(t *testing.T) {
+	needReadmeClients(t)
+	others := t.TempDir()
+	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
+		entries, _ := os.ReadDir(dir) // PATH can name a missing folder
+		for _, e := range entries {
+			if e.Name() != "bwrap" {
+				_ = os.Symlink(filepath.Join(dir, e.Name()), filepath.Join(others, e.Name())) // the first one counts
+			}
+		}
+	}
+	t.Setenv("PATH", others)
+
+	dev := startDev(t)
+	runSnippets(t, dev, "README.md")
+	policy, err := os.ReadFile(filepath.Join(dev.dir, "meudon", "policy.toml"))
+	if err != nil || strings.Contains(string(policy), "sandbox = true") {
+		t.Errorf("want a rule that does not demand the sandbox, got %s (%v)", policy, err)
+	}
+}
+
 // needReadmeClients skips a test unless the blocks of the README can run.
 func needReadmeClients(t *testing.T) {
 	t.Helper()

@@ -174,6 +174,7 @@ func TestFederation(t *testing.T) {
 	f.run("", `until consort cluster transfer 127.0.0.1:8123 2>/dev/null; do sleep 0.2; done`)
 	f.follow("<!-- run:" + readme[1])
 
+	f.run("your own key", `consort-agent allow --config $FEDERATION/paris/agent.toml --yes --scripts --key $(consort key)`)
 	f.run(`EXECUTING`, `consort job submit probe -p seconds=3600 >long
 		until consort job get $(cat long) | grep 'phase.*EXECUTING'; do sleep 0.2; done`)
 	f.interrupt()

@@ -75,7 +75,7 @@ func (s *localSite) start(ctx context.Context) error {
 	} else if err := s.allowOwner(ctx, cfg, key.Public()); err != nil {
 		return fmt.Errorf("write the local site's policy: %w", err)
 	} else {
-		cfg.Hide = append(cfg.Hide, filepath.Dir(file))
+		cfg.Hide, cfg.OwnKey = append(cfg.Hide, filepath.Dir(file)), key.Public()
 	}
 
 	allowAll := func(ctx context.Context) error {

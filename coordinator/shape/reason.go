@@ -37,6 +37,7 @@ const (
 	RuleNodes     Rule = Rule(siteapi.Nodes)
 	RuleScratch   Rule = "scratch"
 	RuleFeature   Rule = "feature" // such as MPI
+	RuleSandbox   Rule = "sandbox" // the job needs what does not work in the sandbox
 	RuleSoftware  Rule = "software"
 	RulePackages  Rule = "packages"
 	RuleURL       Rule = "url" // the site may not fetch an input
@@ -83,7 +84,7 @@ func (r *Reason) Values() (need, limit string) {
 		return code.Definition + " " + code.Version, ""
 	case RuleNotWanted:
 		return strings.ReplaceAll(strings.TrimSuffix(r.what, "\n"), "\n", ", "), ""
-	case RuleFeature:
+	case RuleFeature, RuleSandbox:
 		return r.what, ""
 	case RuleSoftware:
 		return r.what, r.installed
@@ -127,6 +128,8 @@ func (r *Reason) Text() string {
 			return "it needs a newer consort-agent for this code"
 		}
 		return "it cannot run " + cmp.Or(featureNames[r.what], r.what)
+	case RuleSandbox:
+		return siteapi.NeedsOutside(need)
 	case RuleSoftware:
 		return fmt.Sprintf("the job needs %s, but the site has %s", need, limit)
 	case RuleURL:

@@ -221,6 +221,9 @@ func (s *Shape) checkUnder(needs *resources, rule *siteapi.AcceptRule, p *siteap
 	has := cmp.Or(rule.Capabilities, &p.Capabilities)
 	reason := s.checkRule(needs, rule)
 	if reason.Rule == "" {
+		reason = needs.checkSandbox(has)
+	}
+	if reason.Rule == "" {
 		reason = s.checkResources(needs, has)
 	}
 	if reason.Rule == "" {
@@ -277,6 +280,18 @@ func (s *Shape) checkResources(needs *resources, has *siteapi.Capabilities) Reas
 		return Reason{Rule: Rule(short.Of), need: short.Need, limit: short.Limit, onNode: short.OnNode, what: short.Among}
 	case needs.scratchBytes > has.ScratchBytes:
 		return Reason{Rule: RuleScratch, need: needs.scratchBytes, limit: has.ScratchBytes}
+	}
+	return Reason{}
+}
+
+// checkSandbox returns what the job needs that does not work in the sandbox, if its rule runs it only there.
+func (r *resources) checkSandbox(has *siteapi.Capabilities) Reason {
+	if !slices.Contains(has.Features, siteapi.FeatureOnlySandbox) {
+		return Reason{}
+	}
+	needsMPI := slices.Contains(slices.Collect(eachLine(r.features)), siteapi.FeatureMPI)
+	if need := siteapi.OutsideNeed(r.Nodes, needsMPI, slices.Contains(has.Features, siteapi.FeatureMPI)); need != "" {
+		return Reason{Rule: RuleSandbox, what: need}
 	}
 	return Reason{}
 }

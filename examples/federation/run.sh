@@ -66,6 +66,7 @@ for site in "${sites[@]}"; do
 			quietly consort-agent enroll --server "$CONSORT_SERVER" --token-file - --dir "$site" --batch local --slots 2
 	fi
 	sed -i "s|^servers = .*|servers = ['$CONSORT_SERVER']|" "$site/agent.toml" # PORT may have changed
+	sed -i -e "1i own_key = '$(consort -q key)'" -e '/^own_key = /d' "$site/agent.toml" # your scripts need no sandbox
 	if [ ! -e "$site/is-set-up" ]; then # afterwards the policy is yours to change
 		for code in probe periodogram fold; do
 			quietly consort-agent allow $code --config "$site/agent.toml" --yes --wait 0

@@ -64,7 +64,7 @@ func (s *Stager) placeData(ctx context.Context, in *input, f *os.File, folder st
 	switch {
 	case in.def.Unpack:
 		err = s.unpackInput(ctx, in, f)
-	case in.def.Writable, !s.Sandboxed && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
+	case in.def.Writable, !s.InSandbox(in.permission.Sandbox) && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
 		// Through a link, a code that updates its input would change the site's file.
 		err = s.copyInput(in, func(dst *os.File) error { return staging.CopyVerified(ctx, dst, f, in.transfer.SHA256) })
 	default:

@@ -42,9 +42,8 @@ type Services struct {
 	IgnoreReads bool           // do not observe which files scripts read
 	Wrapper     WrapperOptions // what the batch system leaves to the wrapper
 	IsLocal     bool           // the batch system is local: it takes each job at once, and uses its name as the id
-	Sandboxed   bool           // the batch system makes batch.Spec.DataFolders read-only for the code
-	CutsNetwork bool           // the batch system supports batch.Spec.CutNetwork
-	Isolates    bool           // the batch system supports batch.Spec.Isolate
+	Sandboxed   bool           // a job runs in the sandbox by default
+	CutsNetwork bool           // the sandbox supports batch.Spec.CutNetwork and Isolate
 	Private     []string       // files and folders that no data folder may overlap
 
 	Batch       *batch.Tracker
@@ -109,6 +108,8 @@ type Permission struct {
 	Software  []siteapi.Software // installed versions of what the code needs, for provenance
 	Setup     software.Setup     // how the code gets its software
 	Placement batch.Placement    // where the batch system runs the job
+	Sandbox   batch.Confinement  // as in batch.Spec
+	Hidden    []string           // likewise
 	Image     string             // digest of the container image that the code runs in, for provenance
 
 	Packages *policy.Packages // nil: the site installs none
@@ -131,6 +132,14 @@ type DiskNeed struct {
 
 // ErrUndecided means that the site's policy neither allows nor refuses a job, because it cannot be read.
 var ErrUndecided = errors.New("the site's policy cannot be read now")
+
+// ErrNoSandbox means that the job's rule demands the sandbox, and the site has lost it.
+var ErrNoSandbox = errors.New("the job must run in the sandbox, which does not work at the moment")
+
+// InSandbox reports whether a job runs in the sandbox.
+func (s *Services) InSandbox(c batch.Confinement) bool {
+	return c == batch.Inside || c == batch.ByDefault && s.Sandboxed
+}
 
 // MakeRoomIn makes room for so many bytes in a directory.
 func (s *Services) MakeRoomIn(dir string, bytes int64) {

@@ -154,7 +154,7 @@ func (dir Dir) RemoveAll() error {
 	for _, mostlyEmpty := range []string{dir.Home(), dir.Tmp()} {
 		_ = jobfile.RemoveEmpty(string(dir), mostlyEmpty) // spares the file server a listing
 	}
-	return dir.Remove(string(dir))
+	return errors.Join(batch.RemoveStarter(string(dir)), dir.Remove(string(dir)))
 }
 
 // Remove removes the attempt's folder, or a directory in it.

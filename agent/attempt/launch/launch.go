@@ -50,13 +50,17 @@ type Plan struct {
 	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
 
 	// These are as in batch.Spec.
-	DataFolders []string `json:"dataFolders,omitempty"`
-	CacheDir    string   `json:"cacheDir,omitempty"`
-	HiddenDir   string   `json:"hiddenDir,omitempty"`
-	Isolate     bool     `json:"isolate,omitempty"`
-	CutNetwork  bool     `json:"cutNetwork,omitempty"`
-	OwnBatchJob bool     `json:"ownBatchJob,omitempty"`
-	NoArray     bool     `json:"noArray,omitempty"`
+	Sandbox     batch.Confinement `json:"sandbox,omitempty"`
+	Hidden      []string          `json:"hidden,omitempty"`
+	Scratch     string            `json:"scratch,omitempty"`
+	Caches      string            `json:"caches,omitempty"`
+	DataFolders []string          `json:"dataFolders,omitempty"`
+	CacheDir    string            `json:"cacheDir,omitempty"`
+	HiddenDir   string            `json:"hiddenDir,omitempty"`
+	Isolate     bool              `json:"isolate,omitempty"`
+	CutNetwork  bool              `json:"cutNetwork,omitempty"`
+	OwnBatchJob bool              `json:"ownBatchJob,omitempty"`
+	NoArray     bool              `json:"noArray,omitempty"`
 
 	// SeedLine replaces the content of HashSeedFile, which spares the file server eight requests.
 	SeedLine string    `json:"seedLine,omitempty"`
@@ -90,6 +94,7 @@ func (p *Plan) Spec(on *workspace.OnDisk) batch.Spec {
 		Dir: dir.Meta(), WorkDir: dir.Work(), TmpDir: dir.Tmp(), ReadOnlyDir: dir.Own(), Wrapper: dir.MetaFile(batch.WrapperFile),
 		Resources: l.Resources, RunLimit: max(0, on.RunLimit()), HasCheckpoint: on.Part.Limit > 0, Notice: on.Part.Notice,
 		Placement: p.Placement, DataFolders: p.DataFolders, CacheDir: p.CacheDir, HiddenDir: p.HiddenDir,
+		Sandbox: p.Sandbox, Hidden: p.Hidden, Scratch: p.Scratch, Caches: p.Caches,
 		Isolate: p.Isolate, CutNetwork: p.CutNetwork, OwnBatchJob: p.OwnBatchJob, NoArray: p.NoArray,
 		Row:    batch.Row{Sweep: l.Sweep, Name: l.Row, Created: l.Created},
 		NoLane: !slices.Contains(l.RetryClasses, definition.ClassPreempted), // a job that outgrows a lane is repeated so
@@ -108,15 +113,19 @@ func NewPlan(r *workspace.Ready) Plan {
 	d, site := r.Bundle.Definition, r.Permission
 	p := Plan{
 		Placement: site.Placement, IsBound: d.OwnSite().Name != "", DataFolders: r.ReadOnlyFolders(r.Inputs.DataFolders),
-		CacheDir: r.CacheDir, Isolate: r.IsIsolated(), CutNetwork: d.CutsNetwork() && r.CutsNetwork,
+		CacheDir: r.CacheDir, Isolate: r.IsIsolated(), CutNetwork: d.CutsNetwork() && r.HasOwnNetwork(),
+		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: r.Caches,
+	}
+	if scratch := site.Variables["TMPDIR"]; site.Sandbox == batch.Inside && filepath.IsAbs(scratch) {
+		p.Scratch = scratch
 	}
 	if r.Packages != "" {
 		p.DataFolders = append(p.DataFolders, r.Packages)
 	}
-	if r.WatcherDir != "" && r.Sandboxed {
+	if r.WatcherDir != "" && r.IsSandboxed() {
 		p.DataFolders = append(p.DataFolders, r.WatcherDir)
 	}
-	if site.Packages != nil && r.Sandboxed { // a job sees no environment but its own
+	if site.Packages != nil && r.IsSandboxed() { // a job sees no environment but its own
 		folder, _ := r.PackageFolder(site.Packages) // only codes with packages need it
 		p.HiddenDir = folder.Dir
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"consort/agent/attempt/job"
+	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -21,11 +22,14 @@ func (s *Steps) admit(ctx context.Context, d *definition.Definition) (*job.Permi
 	}
 	s.Batch.LearnCapacity(ctx) // after a restart, a lease can be there before the first answer
 	site, err := s.Allow(d, &s.Lease)
-	if errors.Is(err, job.ErrUndecided) {
+	if errors.Is(err, job.ErrUndecided) || errors.Is(err, job.ErrNoSandbox) {
 		return nil, job.Failf(definition.ClassSiteTransient, "site %s: %v", s.Site, err)
 	}
 	if err != nil {
 		return nil, s.PolicyFailure(err)
+	}
+	if site.Sandbox == batch.Outside && d.WantsIsolation() && s.CutsNetwork { // that is the user's wish, whatever the rule allows
+		site.Sandbox = batch.Inside
 	}
 	return &site, s.checkCapabilities(d, &site)
 }

@@ -176,7 +176,7 @@ func (e *Empty) openCache(cache policy.Cache) (string, error) {
 // ReadOnlyFolders returns the folders that a sandbox protects: the linked ones, and all others of the policy. A path
 // of the policy that has links is returned too, so that no job can replace these links.
 func (e *Empty) ReadOnlyFolders(linked []string) []string {
-	if !e.Sandboxed {
+	if !e.IsSandboxed() {
 		return linked
 	}
 	all := slices.Clone(linked)
@@ -189,8 +189,28 @@ func (e *Empty) ReadOnlyFolders(linked []string) []string {
 	return all
 }
 
+// IsSandboxed reports whether the job runs in the sandbox.
+func (e *Empty) IsSandboxed() bool { return e.InSandbox(e.Permission.Sandbox) }
+
+// HasOwnNetwork reports whether the job's sandbox can cut its network.
+func (e *Empty) HasOwnNetwork() bool { return e.IsSandboxed() && e.CutsNetwork }
+
+// findCaches returns batch.Spec.Caches. It creates the folder, because a sandbox cannot hide one that appears later.
+func (e *Empty) findCaches(cache policy.Cache) string {
+	if cache.Path == "" || cache.ReadOnly || !e.IsSandboxed() {
+		return ""
+	}
+	_ = os.MkdirAll(cache.Path, 0o700) // otherwise no job has a cache there
+	root, err := staging.OpenDataFolder(cache.Path, e.Private)
+	if err != nil {
+		return ""
+	}
+	defer root.Close()
+	return root.Name()
+}
+
 // IsIsolated returns batch.Spec.Isolate.
 func (e *Empty) IsIsolated() bool {
 	d := e.Bundle.Definition
-	return d.NeedsIsolation() || d.WantsIsolation() && e.Isolates
+	return d.NeedsIsolation() || d.WantsIsolation() && e.CutsNetwork
 }

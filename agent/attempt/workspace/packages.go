@@ -93,7 +93,8 @@ func (e *Empty) installJob(site *job.Permission, locked *packages.Environment) b
 	}
 	return batch.Spec{
 		Placement:   where,
-		DataFolders: e.ReadOnlyFolders(nil), CutNetwork: e.CutsNetwork, Isolate: e.IsIsolated(),
+		DataFolders: e.ReadOnlyFolders(nil), CutNetwork: e.HasOwnNetwork(), Isolate: e.IsIsolated(),
+		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: e.Caches,
 		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{
 			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),

@@ -24,6 +24,7 @@ type Empty struct {
 	Permission *job.Permission
 	Given      definition.ArgvContext // with secrets
 	Facts      siteapi.Facts          // what provenance stores about the preparation
+	Caches     string                 // see batch.Spec
 }
 
 // Filled is a working directory with the job's inputs. Its packages are installed.
@@ -61,6 +62,7 @@ func Create(
 ) (*Empty, error) {
 	e := &Empty{OnDisk: OnDisk{Job: j}, Bundle: b, Permission: site}
 	e.Prepared = Prepared{Nest: nest, Rule: site.Rule, MaxOutput: site.MaxOutput, StayRoom: site.StayRoom}
+	e.Caches = e.findCaches(site.Cache)
 	if ids.IsPersonal(j.Site) {
 		e.Facts.Files = &siteapi.AttemptFiles{KeptIn: e.Work()}
 	}

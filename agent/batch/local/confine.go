@@ -10,7 +10,7 @@ import (
 )
 
 // forkConfined is syscall.ForkExec for a process that can signal only itself and its children, and cannot connect to
-// the abstract sockets of others. Otherwise a job could kill the agent. Before Linux 6.12 it is the same as ForkExec.
+// the abstract sockets of others, which no mount hides. Before Linux 6.12 it is the same as ForkExec.
 //
 // Landlock confines a thread for ever. So the fork is done by a thread that ends afterwards.
 func forkConfined(argv0 string, argv []string, attr *syscall.ProcAttr) (pid int, err error) {

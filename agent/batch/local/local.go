@@ -11,7 +11,7 @@
 //   - watch.go: follow a job to its end, and find running jobs after a restart
 //   - terminate.go: end all processes of a job
 //   - state.go: the state file
-//   - sandbox.go, protected.go, confine.go: what a job can access; sandboxstart.go: a sandbox that fails
+//   - confine.go: what this machine adds to the sandbox
 //   - process.go, proc.go, memory.go: processes of the machine
 package local
 
@@ -35,6 +35,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/batch/outlook"
 	"consort/agent/journal/wal"
+	"consort/agent/sandbox"
 	"consort/shared/failpoint"
 	"consort/shared/filelock"
 	"consort/shared/siteapi"
@@ -49,13 +50,13 @@ var ErrClosed = errors.New("the local batch system is closed")
 
 // Config configures a System.
 type Config struct {
-	Dir         string        // folder of the state file; created with mode 0700 if missing
-	Cores       int           // for all jobs together; 0: all of the machine
-	MemoryBytes int64         // for all jobs together; 0: no limit
-	Grace       time.Duration // between TERM and KILL; 0: 10 s
-	Flush       time.Duration // how long a job may write its outputs to disk after its run limit; 0: 1 h
-	Sandbox     *Sandbox      // keeps jobs from the agent's files; nil: none
-	Logger      *slog.Logger  // nil: nothing is logged
+	Dir         string           // folder of the state file; created with mode 0700 if missing
+	Cores       int              // for all jobs together; 0: all of the machine
+	MemoryBytes int64            // for all jobs together; 0: no limit
+	Grace       time.Duration    // between TERM and KILL; 0: 10 s
+	Flush       time.Duration    // how long a job may write its outputs to disk after its run limit; 0: 1 h
+	Sandbox     *sandbox.Sandbox // keeps jobs from the agent's files; nil: none
+	Logger      *slog.Logger     // nil: nothing is logged
 }
 
 // System is the local batch system. It implements batch.System, batch.Notifier and batch.Finder.

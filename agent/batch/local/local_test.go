@@ -90,6 +90,7 @@ func TestConformance(t *testing.T) {
 func submit(t *testing.T, f *fixture, change func(*batch.Spec), script string) batch.Spec {
 	t.Helper()
 	spec := batchtest.NewSpec(t, f.jobs, script)
+	spec.Sandbox = confinement
 	if change != nil {
 		change(&spec)
 	}
@@ -262,7 +263,7 @@ func TestWrapperKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Kill(wrapper.PID, syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(onThisMachine(wrapper.PID, spec.Dir), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	if a := f.ended(t, spec.Name); a.Cause != batch.Unknown || a.Signal != 9 {

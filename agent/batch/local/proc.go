@@ -2,9 +2,11 @@ package local
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -68,10 +70,33 @@ func parseStat(data []byte) (st stat, err error) {
 	return st, nil
 }
 
-// nameOf returns the name of a process's program, at most 15 bytes, or "" if it has ended.
-func nameOf(pid int) string {
-	name, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "comm"))
-	return strings.TrimSpace(string(name))
+// commandOf returns the arguments of a process, or nothing if it has ended.
+func commandOf(pid int) []string {
+	data, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline"))
+	return strings.Split(strings.TrimSuffix(string(data), "\x00"), "\x00")
+}
+
+// isWrapper reports whether a process is a wrapper, or one of its subshells.
+func isWrapper(pid int, wrapper string) bool {
+	return slices.Equal(commandOf(pid), []string{shell, wrapper})
+}
+
+// servesWrapper reports whether a process is a wrapper, or one of those that run it in the sandbox.
+func servesWrapper(pid int, wrapper string) bool {
+	command := commandOf(pid)
+	return len(command) > 1 && command[len(command)-1] == wrapper
+}
+
+// findLeader returns the first process of an attempt, or nil.
+func findLeader(spec batch.Spec) *process {
+	leaders := slices.DeleteFunc(processesOf(markOf(spec), 0), func(st stat) bool {
+		return st.pid != st.session || !servesWrapper(st.pid, spec.Wrapper)
+	})
+	if len(leaders) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(leaders, func(a, b stat) int { return cmp.Or(cmp.Compare(a.ticks, b.ticks), a.pid-b.pid) })
+	return openProcess(first.pid, first.ticks)
 }
 
 // processes returns every process of the machine that has not ended.

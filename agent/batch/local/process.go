@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
+	"consort/agent/sandbox"
 	"consort/shared/retry"
 )
 
@@ -20,26 +21,31 @@ const pollInterval = 100 * time.Millisecond
 // shell runs the wrapper.
 const shell = "/bin/sh"
 
-// process is the wrapper of a running job, or the bubblewrap process that waits for it.
+// process is the wrapper of a running job, or the starter that runs it in the sandbox.
 type process struct {
 	pid       int
 	ticks     uint64   // start of the process in clock ticks since the boot; with pid it identifies the process
 	child     bool     // this agent started it and must reap it
-	sandboxed bool     // it is bubblewrap, and the wrapper its child
+	sandboxed bool     // this agent has started it as a starter
 	handle    *os.File // a pidfd, readable when the process has ended; nil on old kernels
 	memory    memory
 }
 
+var errNoSandbox = errors.New("the job must run in the sandbox, and the agent's sandbox is not available")
+
 // spawn starts a job's wrapper in a session of its own. box is nil if there is no sandbox.
-func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
+func spawn(spec batch.Spec, box *sandbox.Sandbox) (*process, error) {
 	// Start the shell, not the script: that can fail with ETXTBSY while another goroutine forks.
 	argv := []string{shell, spec.Wrapper}
-	if spec.Isolate && box == nil {
-		return nil, errNoIsolation
+	if (spec.Isolate || spec.Sandbox == batch.Inside) && box == nil {
+		return nil, errNoSandbox
+	}
+	if spec.Sandbox == batch.Outside {
+		box = nil
 	}
 	if box != nil {
 		var err error
-		if argv, err = box.wrap(spec, argv...); err != nil {
+		if argv, err = box.Command(spec); err != nil {
 			return nil, fmt.Errorf("start the wrapper: %w", err)
 		}
 	}
@@ -52,20 +58,16 @@ func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
 
 	pidfd := -1
 	fd := null.Fd()
-	fork, stderr := syscall.ForkExec, fd
+	fork := syscall.ForkExec
 	if box != nil {
 		fork = forkConfined
-		if log := createSandboxLog(spec); log != nil {
-			defer log.Close()
-			stderr = log.Fd()
-		}
 	}
 
 	env := append(markers(spec), "PATH=/usr/bin:/bin")
 
 	// If the child entered a folder on a file server that hangs, the fork would stop this whole process.
 	pid, err := fork(argv[0], argv, &syscall.ProcAttr{
-		Dir: "/", Env: env, Files: []uintptr{fd, fd, stderr}, Sys: &syscall.SysProcAttr{Setsid: true, PidFD: &pidfd},
+		Dir: "/", Env: env, Files: []uintptr{fd, fd, fd}, Sys: &syscall.SysProcAttr{Setsid: true, PidFD: &pidfd},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start the wrapper: %w", err)
@@ -85,7 +87,7 @@ func openProcess(pid int, ticks uint64) *process {
 	if err != nil {
 		fd = -1
 	}
-	p := &process{pid: pid, ticks: ticks, sandboxed: nameOf(pid) == bwrap, handle: pidfdFile(fd)}
+	p := &process{pid: pid, ticks: ticks, handle: pidfdFile(fd)}
 	if p.hasEnded() { // checked after the pidfd was opened, so that both are of the same process
 		p.release()
 		return nil
@@ -156,7 +158,7 @@ func (p *process) reap() (usage *syscall.Rusage, status syscall.WaitStatus) {
 	}
 }
 
-// signal returns the signal that ended the wrapper, or 0. Bubblewrap reports it as a shell does.
+// signal returns the signal that ended the wrapper, or 0. A starter reports it as an exit status.
 func (p *process) signal(status syscall.WaitStatus) int {
 	switch {
 	case status.Signaled():

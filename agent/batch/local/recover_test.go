@@ -411,6 +411,19 @@ func pidOf(t *testing.T, path string) int {
 		pid = n
 		return err == nil && strings.HasSuffix(string(data), "\n")
 	})
+	return onThisMachine(pid, filepath.Dir(path))
+}
+
+// onThisMachine translates the id of a process in the PID namespace of a job, which works in a folder. It returns other
+// ids unchanged.
+func onThisMachine(pid int, dir string) int {
+	for _, st := range processes() {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", st.pid))
+		cwd, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", st.pid))
+		if strings.HasPrefix(cwd, dir) && strings.Contains(string(status), fmt.Sprintf("NSpid:\t%d\t%d\n", st.pid, pid)) {
+			return st.pid
+		}
+	}
 	return pid
 }
 

@@ -3,6 +3,7 @@ package local
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -11,18 +12,20 @@ import (
 	"syscall"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
+	"consort/agent/sandbox"
 	"consort/shared/testenv"
 )
 
 // sandboxed makes newFixture run its jobs in a sandbox.
 var sandboxed bool
 
+// confinement is that of the jobs of submit.
+var confinement batch.Confinement
+
 // newSandbox makes a sandbox for jobs below state, and the folder of an agent with a key and a policy.
-func newSandbox(t *testing.T, state string) (box *Sandbox, agent string) {
+func newSandbox(t *testing.T, state string) (box *sandbox.Sandbox, agent string) {
 	t.Helper()
 	testenv.Need(t, "bwrap")
 	agent = filepath.Join(t.TempDir(), "above", "agent")
@@ -39,11 +42,11 @@ func newSandbox(t *testing.T, state string) (box *Sandbox, agent string) {
 	if err := os.Symlink(files[2], filepath.Join(agent, "program")); err != nil {
 		t.Fatal(err)
 	}
-	box, err := NewSandbox(t.Context(), Protected{Secrets: files[:2], ReadOnly: files[2:], Folders: []string{state}})
+	box, err := sandbox.NewHere(t.Context(), sandbox.Config{Secrets: files[:2], ReadOnly: files[2:], Folders: []string{state}})
 	if err == nil {
 		return box, agent
 	}
-	if exec.Command(bwrap, "--unshare-user", "--dev-bind", "/", "/", "true").Run() == nil {
+	if exec.Command("bwrap", "--unshare-user", "--dev-bind", "/", "/", "true").Run() == nil {
 		t.Fatal(err)
 	}
 	testenv.Skip(t, err.Error())
@@ -53,14 +56,18 @@ func newSandbox(t *testing.T, state string) (box *Sandbox, agent string) {
 // TestInSandbox runs the tests of signals, ends and restarts again with jobs in a sandbox.
 func TestInSandbox(t *testing.T) {
 	sandboxed = true
-	defer func() { sandboxed = false }()
+	defer func() { sandboxed, confinement = false, batch.ByDefault }()
 	for name, test := range map[string]func(*testing.T){
 		"Conformance": TestConformance, "WrapperKilled": TestWrapperKilled, "Strays": TestStrays,
 		"CancelStopped": TestCancelStopped,
 		"CleanEnd":      TestExitCodeAfterCancel, "Usage": TestUsage, "LimitGoesOnAfterRestart": TestRunLimitAfterRestart,
 		"CancelGoesOnAfterRestart": TestCancelAfterRestart,
 	} {
-		t.Run(name, test)
+		for _, confinement = range []batch.Confinement{batch.ByDefault, batch.Inside} {
+			if name != "Conformance" || confinement == batch.ByDefault { // it submits by itself
+				t.Run(name+"/"+string(confinement), test)
+			}
+		}
 	}
 }
 
@@ -95,17 +102,24 @@ func TestSandboxHides(t *testing.T) {
 		"write after a change of mode": `chmod 700 "$J"; echo x >"$J/file"`,
 		"reach the key by a mode":      `chmod 700 "$A"; cat "$A/agent.key"`,
 	}
-	if canConfine() {
-		scripts["signal the agent"] = fmt.Sprintf("kill -0 %d", os.Getpid())
+	for what, script := range maps.Clone(scripts) {
+		scripts[what+" (inside)"] = script
 	}
+	scripts["signal the agent (inside)"] = fmt.Sprintf("kill -0 %d", os.Getpid())
+	scripts["write to the machine (inside)"] = `touch "${A%/agent}/file"`
 	for what, script := range scripts {
 		t.Run(what, func(t *testing.T) {
+			confinement := batch.ByDefault
+			if strings.HasSuffix(what, "(inside)") {
+				confinement = batch.Inside
+			}
 			home, err := os.UserHomeDir()
 			if err != nil {
 				t.Fatal(err)
 			}
 			set := fmt.Sprintf("A='%s' P='%s' J='%s' O='%s' HOME_OF_ACCOUNT='%s'\n", agent, program, f.jobs, other.Dir, home)
 			spec := submit(t, f, func(s *batch.Spec) {
+				s.Sandbox = confinement
 				s.ReadOnlyDir = filepath.Join(filepath.Dir(s.WorkDir), "own")
 				if err := os.MkdirAll(s.ReadOnlyDir, 0o700); err != nil {
 					t.Fatal(err)
@@ -152,13 +166,6 @@ exit 0`)
 	if said, err := os.ReadFile(filepath.Join(spec.WorkDir, "said")); !a.Succeeded() || err != nil || len(said) > 0 {
 		t.Errorf("%+v, %v: %s", a, err, said)
 	}
-}
-
-// canConfine reports whether the kernel can keep jobs from sending signals to others.
-func canConfine() bool {
-	const version, withScopes = 1, 6
-	abi, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, version)
-	return errno == 0 && abi >= withScopes
 }
 
 // TestSandboxReplacedKey: a running job cannot read a new key that replaces the old one.
@@ -213,7 +220,7 @@ func TestSandboxKeyInHomeFolder(t *testing.T) {
 	if err := errors.Join(os.Mkdir(filepath.Dir(ssh), 0o700), os.WriteFile(ssh, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	box, err := NewSandbox(t.Context(), Protected{Secrets: []string{key}, Folders: []string{f.jobs}})
+	box, err := sandbox.NewHere(t.Context(), sandbox.Config{Secrets: []string{key}, Folders: []string{f.jobs}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,24 +245,28 @@ func TestSandboxKilled(t *testing.T) {
 	f.s.mu.Lock()
 	first := f.s.jobs[spec.Name].PID
 	f.s.mu.Unlock()
-	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
+	for _, st := range processes() {
+		if command := commandOf(st.pid); st.parent == first && filepath.Base(command[0]) == "bwrap" {
+			st.signal(syscall.SIGKILL)
+			f.finishOnce(t, spec)
+			return
+		}
 	}
-	f.finishOnce(t, spec)
+	t.Fatal("want bubblewrap as a child of the starter")
 }
 
 // TestWithoutSandbox: the error has the reason why there is no sandbox.
 func TestWithoutSandbox(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	if _, err := NewSandbox(t.Context(), Protected{}); err == nil || !strings.Contains(err.Error(), "not installed") {
+	if _, err := sandbox.NewHere(t.Context(), sandbox.Config{}); err == nil || !strings.Contains(err.Error(), "not installed") {
 		t.Errorf("got %v", err)
 	}
-	broken := filepath.Join(os.Getenv("PATH"), bwrap)
+	broken := filepath.Join(os.Getenv("PATH"), "bwrap")
 	if err := os.WriteFile(broken, []byte("#!/bin/sh\necho No permissions to create a new namespace >&2\nexit 1\n"),
 		0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := NewSandbox(t.Context(), Protected{}); err == nil || !strings.Contains(err.Error(), "No permissions") {
+	if _, err := sandbox.NewHere(t.Context(), sandbox.Config{}); err == nil || !strings.Contains(err.Error(), "No permissions") {
 		t.Errorf("got %v", err)
 	}
 }

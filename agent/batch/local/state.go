@@ -44,8 +44,7 @@ type job struct {
 	jobState
 	cancelled chan struct{} // closed when Cancel becomes true
 
-	failedSandboxes int     // since this agent started
-	memory          *memory // nil before the start
+	memory *memory // nil before the start
 }
 
 func newJob(r jobState) *job {

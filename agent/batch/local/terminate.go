@@ -22,7 +22,7 @@ const (
 // the outputs to disk. It returns false if the scheduler closes.
 func (s *System) terminate(j *job, p *process, gone <-chan struct{}, flushTime time.Duration) bool {
 	e := &ending{
-		job: markOf(j.Spec), leader: p, flushTime: flushTime, grace: s.cfg.Grace,
+		job: markOf(j.Spec), wrapper: j.Spec.Wrapper, leader: p, flushTime: flushTime, grace: s.cfg.Grace,
 		begin: time.Now(), warned: map[stat]bool{},
 	}
 	next := time.NewTimer(0)
@@ -48,7 +48,7 @@ func interruptLeftovers(j *job, leader *process) {
 		return
 	}
 	for _, st := range processesOf(markOf(j.Spec), leader.pid) {
-		if leader.sandboxed && st.parent == leader.pid || !leader.sandboxed && st.pid == leader.pid {
+		if isWrapper(st.pid, j.Spec.Wrapper) {
 			st.signal(syscall.SIGTERM)
 		}
 	}
@@ -58,6 +58,7 @@ func interruptLeftovers(j *job, leader *process) {
 // so that it can write the exit file.
 type ending struct {
 	job       attemptMark
+	wrapper   string // its path
 	leader    *process
 	flushTime time.Duration
 	grace     time.Duration
@@ -99,7 +100,7 @@ func (e *ending) signal(spent time.Duration) {
 }
 
 func (e *ending) isWrapper(st stat) bool {
-	return st.pid == e.leader.pid || e.leader.sandboxed && st.parent == e.leader.pid
+	return st.pid == e.leader.pid || servesWrapper(st.pid, e.wrapper)
 }
 
 // nextPause returns the pause after a step. It doubles, starts again at the KILL, and never delays the KILL.

@@ -103,12 +103,8 @@ func (s *System) finish(j *job, p *process) {
 	usage, status := p.reap()
 
 	s.mu.Lock()
-	r, again := j.jobState, s.triesSandboxAgain(j)
+	r := j.jobState
 	s.mu.Unlock()
-	if again {
-		s.start(j)
-		return
-	}
 
 	s.strays.add(markOf(j.Spec))
 	a := accountingOf(&r, s.boot)
@@ -141,11 +137,8 @@ func (s *System) findStarted(j *job, started *batch.Started) *process {
 		return nil
 	}
 	st, err := readStat(started.PID)
-	if err != nil {
-		return nil
-	}
-	if mark, ok := readMark(started.PID); !ok || mark != markOf(j.Spec) {
-		return nil
+	if mark, ok := readMark(started.PID); err != nil || !ok || mark != markOf(j.Spec) {
+		return findLeader(j.Spec) // in the sandbox, the wrapper does not know its number on this machine
 	}
 	return openProcess(st.pid, st.ticks)
 }
@@ -165,8 +158,6 @@ func accountingOf(r *jobState, boot string) batch.Record {
 		a.Reason = err.Error()
 	case r.Boot != boot:
 		a.Cause, a.Reason = batch.NodeFailed, "the machine was restarted while the job ran"
-	case sandboxError(r.Spec) != "":
-		a.Reason = "the sandbox did not start: " + sandboxError(r.Spec)
 	default:
 		a.Reason = "the job's start script ended without recording an exit status"
 	}
@@ -201,7 +192,7 @@ func (s *System) recoverJobs() {
 // recoverStarted continues a job that may have been started.
 func (s *System) recoverStarted(j *job) {
 	p, wasStarted := s.findWrapper(j)
-	if p == nil && (!wasStarted && j.Boot == s.boot && !j.Cancel || s.triesSandboxAgain(j)) {
+	if p == nil && !wasStarted && j.Boot == s.boot && !j.Cancel {
 		j.Phase = queued
 		s.queue = append(s.queue, j)
 		return
@@ -210,7 +201,7 @@ func (s *System) recoverStarted(j *job) {
 	s.cores -= j.Spec.Resources.TotalCores()
 	s.memory -= j.Spec.Resources.MemoryBytes
 	if p != nil {
-		if s.cfg.Sandbox != nil && !isSandboxed(p.pid) {
+		if s.cfg.Sandbox != nil && j.Spec.Sandbox != batch.Outside && isWrapper(p.pid, j.Spec.Wrapper) {
 			s.cfg.Logger.Warn("a running job was started without a sandbox; it can read the agent's files", "name", j.Spec.Name)
 		}
 		s.runLocked(j, p)
@@ -243,12 +234,8 @@ func (s *System) findWrapper(j *job) (p *process, wasStarted bool) {
 		return s.findStarted(j, started), true
 	}
 
-	// The agent was killed before the wrapper wrote the file started. The wrapper leads the session of the marked
-	// processes.
-	for _, st := range processesOf(markOf(j.Spec), 0) {
-		if st.pid == st.session {
-			return openProcess(st.pid, st.ticks), true
-		}
+	if p := findLeader(j.Spec); p != nil { // the agent was killed before the wrapper wrote the file started
+		return p, true
 	}
 	return nil, j.Phase == running || !errors.Is(err, fs.ErrNotExist)
 }

@@ -22,7 +22,7 @@ func OpenWrapper(spec batch.Spec, checkPlacement func(batch.Placement) error) (*
 	if err := batch.CheckWrapper(spec.Wrapper); err != nil {
 		return nil, Reject(err)
 	}
-	script, _, err := jobfile.Open(filepath.Dir(spec.Dir), spec.Wrapper)
+	script, _, err := jobfile.Open(filepath.Dir(filepath.Dir(spec.Wrapper)), spec.Wrapper)
 	if err != nil {
 		return nil, Reject(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"consort/agent/batch/batchtest"
 	"consort/agent/batch/slurm"
 	"consort/agent/batch/slurm/slurmtest"
+	"consort/agent/sandbox"
 	"consort/shared/testenv"
 )
 
@@ -64,6 +65,9 @@ func preemptParts(t *testing.T, cluster *slurmtest.Cluster, hasGrace, hasIdleSte
 	parts := map[string]batch.Spec{}
 	for _, name := range []string{"serial", "member 1", "member 2"} {
 		parts[name] = newPart(serial, 1, batch.Program{})
+	}
+	if _, err := exec.LookPath("bwrap"); err == nil {
+		parts["sandbox"] = inSandbox(t, s, newPart(serial, 1, batch.Program{}), srun)
 	}
 	if hasGrace || !signalsAll { // otherwise srun gets TERM, and kills its tasks
 		// The script's first step needs all that the job has. A task saves only at its own signal.
@@ -119,4 +123,22 @@ while :; do sleep 0.2; done`
 		}
 	}
 	testenv.WaitFor(t, "the idle steps have ended", func() bool { return cluster.IdleSteps() == 0 })
+}
+
+// inSandbox returns a job that runs in the sandbox, where it cannot reach Slurm.
+func inSandbox(t *testing.T, s *slurm.System, spec batch.Spec, srun string) batch.Spec {
+	box, err := sandbox.New(sandbox.Config{Srun: srun})
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec.Sandbox, spec.Hidden = batch.Inside, s.HiddenPaths(t.Context())
+	script, err := box.Starter(spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec.Wrapper = filepath.Join(spec.Dir, "starter")
+	if err := os.WriteFile(spec.Wrapper, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return spec
 }

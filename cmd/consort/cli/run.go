@@ -159,8 +159,10 @@ func (r *scriptRun) addFlags() {
 	flags.String("cores", "", "`number` of cores for each task (default 1)")
 	flags.String("memory", "", "`size` of the memory on each node (default 2GiB)")
 	flags.String("gpus", "", "`number` of GPUs for each task")
-	flags.String("nodes", "", "`number` of nodes; the script starts once, on the first node")
-	flags.String("tasks", "", "`number` of tasks, which the script must start itself, for example with mpirun or srun")
+	flags.String("nodes", "", "`number` of nodes; the script starts once, on the first node. The sandbox of a shared site has "+
+		"only one")
+	flags.String("tasks", "", "`number` of tasks, which the script must start itself, with mpirun, or outside a "+
+		"sandbox with srun")
 	flags.String("scratch", "", "`size` of the free disk space that the job needs (default 1GiB)")
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, `set a resource as in "consort job submit": `+
 		"`resource_NAME=VALUE`")

@@ -35,7 +35,7 @@ func TestPausedRowsRunOnce(t *testing.T) {
 	u.ok(publishCounter)
 	u.ok(`consort -q site add -o json rome | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
 		consort-agent enroll --server $CONSORT_SERVER --token-file - --batch slurm --dir ~/site
-		consort-agent --config ~/site/agent.toml allow --yes counter`)
+		consort-agent --config ~/site/agent.toml allow --yes --no-sandbox counter`)
 	u.serve(agent)
 	u.ok("sbatch -J other -N 3 -c 4 --wrap 'sleep 600'")
 	u.until("squeue -ht running | grep -q other")

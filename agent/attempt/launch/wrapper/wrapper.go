@@ -33,7 +33,7 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 	p := batch.Program{Args: slices.Concat(r.Enter, r.Argv), Env: r.Env, HasTasks: d.Run.Launcher != "", Srun: l.Wrapper.Srun}
 	plan.AskedVersions, p.Reports = launch.VersionCommands(d, site.Software)
 
-	needs := software.Job{Env: p.Env, CutNetwork: l.cutsNetworkOnNode(d)}
+	needs := software.Job{Env: p.Env, CutNetwork: !plan.CutNetwork && l.cutsNetworkOnNode(d)}
 	if p.HasTasks {
 		needs.MPI = l.mpi(d, r.RunLimit())
 	}
@@ -84,9 +84,9 @@ func (l *Launch) mpi(d *definition.Definition, limit time.Duration) *software.MP
 	return mpi
 }
 
-// cutsNetworkOnNode reports whether the commands before the code must cut the network. A sandbox does it by itself.
+// cutsNetworkOnNode reports whether the commands before the code can cut the network, if the code wants that.
 func (l *Launch) cutsNetworkOnNode(d *definition.Definition) bool {
-	if !d.CutsNetwork() || l.CutsNetwork {
+	if !d.CutsNetwork() {
 		return false
 	}
 	if d.Run.Launcher != "" || l.Lease.Resources.Nodes > 1 {

@@ -1,4 +1,4 @@
-package local
+package sandbox
 
 import (
 	"os"
@@ -11,6 +11,7 @@ type Protected struct {
 	Secrets  []string // files that jobs must not read or change; may be missing
 	ReadOnly []string // files that jobs can read, but not change; may be missing
 	Folders  []string // existing folders; a job sees only its own attempt in them
+	Hidden   []string // further files that jobs must not read; may be missing
 }
 
 // chooseFolders sets the hidden folders, and returns the paths that must be read-only for jobs.
@@ -115,11 +116,6 @@ func realPath(path string) (string, error) {
 	return filepath.EvalSymlinks(path)
 }
 
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
-}
-
 // parents returns all parent directories except the root.
 func parents(dirs []string) []string {
 	var all []string
@@ -129,4 +125,32 @@ func parents(dirs []string) []string {
 		}
 	}
 	return all
+}
+
+// linkFolders returns the folders of all links that are followed on the way to a path.
+func linkFolders(path string) (dirs []string) {
+	for todo := []string{path}; len(todo) > 0 && len(dirs) < maxLinks; todo = todo[1:] {
+		for part := filepath.Clean(todo[0]); part != filepath.Dir(part); part = filepath.Dir(part) {
+			target, err := os.Readlink(part)
+			if err != nil {
+				continue
+			}
+			dir, err := realPath(filepath.Dir(part))
+			if err != nil {
+				continue
+			}
+			if !filepath.IsAbs(target) {
+				target = filepath.Join(dir, target)
+			}
+			dirs, todo = append(dirs, dir), append(todo, target)
+		}
+	}
+	return dirs
+}
+
+// maxLinks ends the search in a loop of links.
+const maxLinks = 255
+
+func withoutLinks(paths []string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return len(linkFolders(path)) > 0 })
 }
