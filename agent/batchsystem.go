@@ -147,7 +147,7 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 		System: system, Work: a.rt.WorkFolder, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
 		Pack: a.cfg.Batch.Pack, WholeNodes: a.cfg.Batch.WholeNodes,
 		IsGapStrict: a.cfg.Batch.QueryGap > 0, Rest: a.rest, HasJobScripts: a.cfg.IsPersonal(),
-		Starter: a.cfg.starterOnNodes,
+		Starter: a.openSandboxOnNodes(),
 	})
 	return nil
 }

@@ -69,6 +69,7 @@ type Batch struct {
 	MemoryBytes int64         // memory for all attempts together; 0: all that the batch system has
 	Sandbox     string        // SandboxAuto or SandboxNone; empty: SandboxAuto
 	Bwrap       string        // absolute path of bubblewrap where jobs run; empty: it is searched in PATH
+	Scratch     string        // folder of the nodes that has the TMPDIR of each batch job; may be empty
 	QueryGap    time.Duration // shortest time between two queries of a kind; 0: 10 s, with early queries
 	Pack        bool          // equal jobs share batch jobs; no effect for local
 	WholeNodes  bool          // with Pack: each batch job gets a whole node, also if the batch system does not say so
@@ -122,6 +123,7 @@ type batchTable struct {
 
 	Sandbox  string          `toml:"sandbox,omitempty"`
 	Bwrap    string          `toml:"bwrap,omitempty"`
+	Scratch  string          `toml:"scratch,omitempty"`
 	QueryGap config.Duration `toml:"query_gap,omitempty"`
 	MPI      []string        `toml:"mpi,omitempty"`
 
@@ -173,7 +175,7 @@ func LoadConfig(path string) (Config, error) {
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,
 			ParallelEnvironment: f.Batch.ParallelEnvironment, Pack: f.Batch.Pack, WholeNodes: f.Batch.WholeNodes,
-			Bwrap: f.Batch.Bwrap,
+			Bwrap: f.Batch.Bwrap, Scratch: f.Batch.Scratch,
 			Slurm: slurm.Settings{
 				Cluster: f.Batch.Cluster, Environment: f.Batch.Environment,
 				MemoryOption: f.Batch.MemoryOption, CoresOption: f.Batch.CoresOption, GPUsOption: f.Batch.GPUsOption,
@@ -229,6 +231,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("batch.mpi: %q would be passed as one argument; write each argument as a separate string", c.Batch.MPI[0])
 	case len(c.Batch.MPI) > 0 && batchSystems[c.Batch.System].oneNode:
 		return fmt.Errorf("batch.mpi: the agent cannot start MPI programs with %s; leave the key out", c.Batch.System)
+	case c.Batch.Scratch != "" && (!filepath.IsAbs(c.Batch.Scratch) || filepath.Clean(c.Batch.Scratch) == "/"):
+		return errors.New("batch.scratch: must be the absolute path of a directory of the compute nodes, such as /local")
 	case c.Batch.WholeNodes && !c.Batch.Pack:
 		return errors.New("batch.whole_nodes: has no effect without packing; set batch.pack = true, or remove the key")
 	case len(c.SFTP) == 0:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,10 +47,10 @@ func (c *Config) sandboxConfig() (sandbox.Config, error) {
 	}
 
 	isEmpty := func(path string) bool { return path == "" }
-	cfg := sandbox.Config{Bwrap: c.Batch.Bwrap, Protected: sandbox.Protected{
+	cfg := sandbox.Config{Bwrap: c.Batch.Bwrap, Scratch: c.Batch.Scratch, Protected: sandbox.Protected{
 		Secrets:  slices.DeleteFunc([]string{c.KeyFile, c.Policy}, isEmpty),
 		ReadOnly: c.TrustedFiles(),
-		Folders:  append([]string{c.State, c.Work}, c.Hide...),
+		Folders:  c.privateFolders(),
 		Hidden:   slices.DeleteFunc([]string{c.File}, isEmpty), // batch.environment can have a token
 	}}
 	if c.Batch.System == systemSlurm {
@@ -96,16 +97,21 @@ func (a *Agent) openLocalSandbox() *sandbox.Sandbox {
 			"access to its directory; move the file to a directory of its own", file))
 	}
 	a.rt.Sandboxed, a.rt.CutsNetwork = true, box.CutsNetwork()
+	a.rt.SandboxHides = box.Hides
 	return box
 }
 
-// starterOnNodes is batch.TrackerConfig.Starter.
-func (c *Config) starterOnNodes(spec batch.Spec) (string, error) {
-	box, err := c.sandboxOnNodes()
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", batch.ErrRejected, err)
+// openSandboxOnNodes returns batch.TrackerConfig.Starter, which is nil if the site cannot have a sandbox.
+func (a *Agent) openSandboxOnNodes() func(batch.Spec) (string, error) {
+	if a.rt.IsLocal {
+		return nil
 	}
-	return box.Starter(spec)
+	box, err := a.cfg.sandboxOnNodes()
+	if err != nil { // each trial job reports it
+		return nil
+	}
+	a.rt.SandboxHides = box.Hides
+	return box.Starter
 }
 
 // installerSandbox returns environment.Store.SandboxHere. No trial job has tried the batch system from this machine, so
@@ -143,9 +149,28 @@ func (c *Config) outsideNeed(d *definition.Definition, lease *siteapi.Lease, p *
 	return siteapi.OutsideNeed(lease.Resources.Nodes, d.Run.Launcher != "", c.hasLauncherInSandbox())
 }
 
+// privateFolders returns the folders with the files of the agent and of all jobs. An administrator may have moved a part
+// of them, such as the cache, and have left a link.
+func (c *Config) privateFolders() []string {
+	all := append([]string{c.State, c.Work}, c.Hide...)
+	for _, dir := range []string{c.State, c.Work} {
+		entries, _ := os.ReadDir(dir) // it may not exist yet
+		for _, e := range entries {
+			path := filepath.Join(dir, e.Name())
+			if e.Type() != fs.ModeSymlink {
+				continue
+			}
+			if info, err := os.Stat(path); err == nil && info.IsDir() {
+				all = append(all, path)
+			}
+		}
+	}
+	return all
+}
+
 // PrivatePaths returns the files and folders that must not become readable through a data folder.
 func (c *Config) PrivatePaths() []string {
-	all := append([]string{c.KeyFile, c.Policy, c.State, c.Work, "/proc", "/run/user", "/run/screen"}, c.Hide...)
+	all := append([]string{c.KeyFile, c.Policy, "/proc", "/run/user", "/run/screen"}, c.privateFolders()...)
 	if home, err := os.UserHomeDir(); err == nil {
 		all = append(all, filepath.Join(home, ".ssh"))
 	}

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"consort/agent/attempt/trial"
 	"consort/agent/batch"
 	"consort/agent/sandbox"
 	"consort/shared/failpoint"
@@ -72,13 +71,14 @@ func (b *BatchCheck) runSandboxTrial(ctx context.Context, where batch.Placement)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoSandbox, err)
 	}
-	hasGPUs := false
+	hasGPUs, nodes := false, 0
 	err = b.with(ctx, func(a *Agent) error {
 		has, err := a.queryCapabilities(ctx, where)
 		if has.Limits.MinNodes > 1 {
 			return fmt.Errorf("%w: each job there has several nodes", ErrNoSandbox)
 		}
 		hidden, hasGPUs = a.batch.HiddenPaths(ctx), has.GPUs > 0
+		nodes = a.batch.Capacity().Partition(where.Partition).Nodes
 		return err
 	})
 	if err != nil {
@@ -88,19 +88,26 @@ func (b *BatchCheck) runSandboxTrial(ctx context.Context, where batch.Placement)
 	way := batchSystems[b.cfg.Batch.System].wayOut
 	script := box.Check() + b.cfg.wayOutScript(ctx, way)
 	t := Trial{Command: []string{"/bin/sh", "-c", script}, Placement: where, Sandbox: batch.Inside, hidden: &hidden}
-	output, err := b.Run(ctx, t)
-	if errors.Is(err, batch.ErrRejected) && hasGPUs { // some partitions accept only jobs that use one
-		t.Resources.GPUs = 1
-		output, err = b.Run(ctx, t)
+	for {
+		output, err := b.Run(ctx, t)
+		broken, isBroken := errors.AsType[*batch.SandboxError](err)
+		switch {
+		case errors.Is(err, batch.ErrRejected) && hasGPUs && t.Resources.GPUs == 0: // some partitions demand one
+			t.Resources.GPUs = 1
+		case isBroken && len(t.avoid) < min(maxBrokenNodes, nodes/2): // one node must not decide for all
+			t.avoid = append(t.avoid, batch.Avoidance{Node: broken.Node, Partition: where.Partition, ForAll: true})
+		case isBroken:
+			return nil, fmt.Errorf("%w: %w", ErrNoSandbox, err)
+		case err != nil:
+			return nil, err
+		default:
+			return hidden, judgeSandboxTrial(output, way)
+		}
 	}
-	if failure, ok := errors.AsType[*trial.Failure](err); ok && strings.Contains(failure.Message, batch.SandboxProblem) {
-		return nil, fmt.Errorf("%w: %w", ErrNoSandbox, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return hidden, judgeSandboxTrial(output, way)
 }
+
+// maxBrokenNodes is on how many nodes the sandbox may fail before a trial job finds one where it starts.
+const maxBrokenNodes = 2
 
 // wayOutMark begins the line with the exit status and the message of a batch.WayOut.
 const wayOutMark = "way out "

@@ -52,6 +52,7 @@ type Trial struct {
 	Observed func(observe.Report)
 
 	hidden *[]string // replaces the proof of the sandbox, for the job that is to give one
+	avoid  []batch.Avoidance
 }
 
 // BatchCheck examines the batch system of a site for package doctor. It works while the agent runs.
@@ -165,6 +166,7 @@ func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*job.Servi
 			return err
 		}
 
+		a.batch.Avoid(t.avoid)
 		proof := a.sandboxAt(t.Placement)
 		if t.hidden != nil {
 			proof.Hidden = *t.hidden

@@ -160,7 +160,16 @@ func (a *Attempt) judgeNode(end batch.Record, result error) {
 	if !end.Start.IsZero() && !end.End.IsZero() {
 		ran = end.End.Sub(end.Start)
 	}
-	if ended, ok := a.record().onNode(&a.job.Lease, ran); ok {
-		a.rt.Suspects.Ended(ended, failed)
+	ended, ok := a.record().onNode(&a.job.Lease, ran)
+	if !ok {
+		return
 	}
+	if failed {
+		if exit, err := batch.ReadExit(a.job.Dir.Meta()); err == nil && exit.SandboxError() != nil {
+			a.job.Logger.Warn("the sandbox did not start on a node", "node", ended.Node, "error", exit.Refused)
+			a.rt.Suspects.LacksSandbox(ended)
+			return
+		}
+	}
+	a.rt.Suspects.Ended(ended, failed)
 }

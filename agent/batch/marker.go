@@ -62,7 +62,7 @@ func (e *Exit) Problem() string {
 	case "sync":
 		return "the code has ended, but its outputs could not be written to the site's disk" + suffix(": ", e.Refused)
 	case "sandbox":
-		return SandboxProblem + " on " + e.Host + suffix(": ", e.Refused)
+		return e.SandboxError().Error()
 	}
 	return "the code could not be started at the site: " + e.Error
 }

@@ -94,25 +94,26 @@ private_tmp() {
 	done
 }
 
-# find_scratch FOLDER: sets scratch to the folder in which other jobs have theirs, if the batch system gives this one to
-# the job. It fails if the path does not show that.
-find_scratch() {
+# HTCondor gives each job of a node its scratch folder in this one.
+condor_folder=
+case ${_CONDOR_SCRATCH_DIR:-} in /*/dir_[0-9]*) condor_folder=${_CONDOR_SCRATCH_DIR%/dir_[0-9]*} ;; esac
+
+# is_private FOLDER: whether it is below one that every sandbox of this node hides, whatever its own TMPDIR is.
+is_private() {
 	resolve "$1" || return 1
-	case $real in /tmp | /var/tmp | /dev/shm) scratch= && return 0 ;; esac
-	number=${SLURM_JOB_ID:-${id%%[._[]*}}
-	case $real in
-	/*/dir_[0-9]*) scratch=${real%/dir_[0-9]*} ;; # HTCondor
-	/*/*"$number"*) scratch=${real%/*"$number"*} ;;
-	*) [ ! -O "$real" ] && scratch=$real || return 1 ;;
-	esac
-	case $scratch in /tmp | /var/tmp | /dev/shm) scratch= ;; esac
+	folder=$real
+	for root in /tmp /var/tmp /dev/shm "$scratch" "$condor_folder"; do
+		[ -n "$root" ] && resolve "$root" || continue
+		case $folder/ in "$real"/*) return 0 ;; esac
+	done
+	return 1
 }
 
 # choose_tmp: temporary files belong on the node, if no other job can see them there.
 choose_tmp() {
 	node_tmp=${TMPDIR:-}
 	unset TMPDIR
-	[ -n "$tmp" ] && [ -n "$node_tmp" ] && find_scratch "$node_tmp" || return 0
+	[ -n "$tmp" ] && [ -n "$node_tmp" ] && is_private "$node_tmp" || return 0
 	local_tmp=$(mktemp -d "$node_tmp/consort-XXXXXXXXXX") || return 0
 	trap remove_tmp EXIT
 	tmp=$local_tmp
@@ -123,15 +124,11 @@ remove_tmp() {
 	rm -rf "$local_tmp" 2>/dev/null || { chmod -R u+rwx "$local_tmp" && rm -rf "$local_tmp"; }
 }
 
-# hide_batch_files: hides the scripts and the scratch folders of other batch jobs.
+# hide_batch_files: hides the scripts and the scratch folders of other batch jobs. Scripts use the paths of their own.
 hide_batch_files() {
+	[ -z "$condor_folder" ] || hide "$condor_folder"
 	for own in "$node_tmp" "${SLURM_TMPDIR:-}" "${_CONDOR_SCRATCH_DIR:-}"; do
-		[ -n "$own" ] || continue
-		if find_scratch "$own"; then
-			[ -n "$scratch" ] || continue
-			[ "$scratch" = "$real" ] || hide "$scratch"
-		fi
-		private_tmp "$own"
+		case $own in '' | /tmp | /var/tmp | /dev/shm | "$scratch") ;; *) private_tmp "$own" ;; esac
 	done
 	show --ro-bind "${_CONDOR_JOB_AD:-}" "${_CONDOR_MACHINE_AD:-}"
 	[ -z "${SGE_JOB_SPOOL_DIR:-}" ] || hide "${SGE_JOB_SPOOL_DIR%/active_jobs/*}/job_scripts"

@@ -34,8 +34,20 @@ const (
 	sandboxFile = "sandbox.log"
 )
 
-// SandboxProblem begins the problem of a job whose sandbox has failed.
-const SandboxProblem = "the code did not run, because the site's sandbox did not start"
+// SandboxError means that the sandbox of a job did not start on its node.
+type SandboxError struct{ Node, Reason string }
+
+func (e *SandboxError) Error() string {
+	return "the code did not run, because the site's sandbox did not start on " + e.Node + suffix(": ", e.Reason)
+}
+
+// SandboxError returns nil unless the job's sandbox did not start.
+func (e *Exit) SandboxError() *SandboxError {
+	if e.Error != "sandbox" {
+		return nil
+	}
+	return &SandboxError{e.Host, e.Refused}
+}
 
 // WayOut is how a job would start work outside the sandbox, through a batch system. A trial job tries it.
 type WayOut struct {
@@ -81,6 +93,8 @@ func (t *Tracker) HiddenPaths(ctx context.Context) []string {
 type Starter struct {
 	Bwrap string // path or name of the program
 	Srun  string // as in Program
+	// Scratch is a folder of the nodes that all sandboxes hide, so that temporary files may be in it. It may be empty.
+	Scratch string
 	// View has the calls of the functions in mounts.sh, each with its arguments.
 	View [][]string
 }
@@ -104,6 +118,7 @@ func (s Starter) Script(spec Spec) string {
 	return strings.NewReplacer(
 		"@DIR@", quote(spec.Dir), "@NEWS@", quote(newsOf(spec.Dir)), "@JOB@", quote(spec.Job),
 		"@EPOCH@", quote(strconv.FormatUint(spec.Epoch, 10)), "@TMPDIR@", quote(spec.TmpDir), "@CLAIM@", quote(claim),
+		"@SCRATCH@", quote(s.Scratch),
 		"@BWRAP@", quote(s.Bwrap), "@SRUN@", quote(s.Srun), "@REASON@", sandboxFile, "@VIEW@", view.String(),
 		"@ID@", idText, "@MARKERS@", markersText, "@MOUNTS@", mountsText, "@PREEMPTION@", preemptionText,
 	).Replace(starterText)

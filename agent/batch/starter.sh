@@ -14,6 +14,7 @@ tmp=@TMPDIR@
 claim=@CLAIM@
 bwrap=@BWRAP@
 srun=@SRUN@
+scratch=@SCRATCH@
 program=${1:-$dir/wrapper}
 pid='' caught='' cause=- steps='' has_asked=''
 
@@ -113,6 +114,7 @@ watch_preemption() {
 	steps=$!
 }
 
+command -v "$bwrap" >/dev/null || fail "bubblewrap ($bwrap) is not installed there"
 open_pipes || fail "the node cannot create a named pipe in /dev/shm or /tmp"
 trap 'forward TERM' TERM
 trap 'forward HUP' HUP

@@ -59,7 +59,9 @@ func TestTrialOfEachPlacement(t *testing.T) {
 	}
 
 	cfg := Config{TrialTimeout: time.Minute, Batch: func(agent.Config) Batch { return queue{output: "node n7\n"} }}
-	all := slices.DeleteFunc(checkBatch(t.Context(), cfg, site), func(r Result) bool { return r.Check == "code probe" })
+	all := slices.DeleteFunc(checkBatch(t.Context(), cfg, site), func(r Result) bool {
+		return r.Check == "code probe" || strings.HasSuffix(r.Check, "sandbox")
+	})
 	if len(all) != 5 || all[1].OK || !strings.Contains(all[1].Fix, "rule 1") || all[2].Detail != "it ran on n7" ||
 		!strings.Contains(all[4].Detail, "rule 4") {
 		t.Errorf("%+v", all)
@@ -125,7 +127,7 @@ func TestProblems(t *testing.T) {
 		{"not shared", "work folder", none, "", queue{err: trial.ErrNotShared}, "compute nodes", "set work"},
 		{"no trial", "trial job", none, "", queue{err: errors.New("invalid partition")}, "invalid partition", "by hand"},
 		{"key is exposed", "protection", none, "", queue{output: "node n\nreads /k\nwrites /p\n"},
-			"a job can read /k and write /p", "What a code can do"},
+			"a job can read /k and write /p", "Get the sandbox"},
 		{"configuration", "configuration", "^site = .*$", "sites = 'x'", queue{}, "sites", "correct"},
 		{"dotted header", "configuration", `\z`, "[bach.slurm]\na = 1\n", queue{}, "bach: unknown key", "correct"},
 	} {

@@ -29,9 +29,7 @@ func (t *trials) checkSandbox(ctx context.Context, site agent.Config) (result Re
 		return t.problemUnlessWaiting(check, err), false
 	}
 
-	blocked := rulesWith(t.policy, func(rule *policy.Rule) bool {
-		return site.SandboxOf(rule) == batch.Inside && reflect.DeepEqual(t.where, agent.PlacementOf(rule))
-	})
+	blocked := t.rulesInSandbox(site)
 	switch {
 	case blocked != "":
 		return problem(check, fmt.Sprintf("%v. So there are no jobs for %s", err, blocked), agent.SandboxAdvice), false
@@ -39,6 +37,13 @@ func (t *trials) checkSandbox(ctx context.Context, site agent.Config) (result Re
 		return problem(check, err.Error(), agent.SandboxAdvice), false
 	}
 	return ok(check, fmt.Sprintf("note: %v. Rules that trust a key need one. To get it, %s", err, agent.SandboxAdvice)), false
+}
+
+// rulesInSandbox names the rules of this placement that demand the sandbox.
+func (t *trials) rulesInSandbox(site agent.Config) string {
+	return rulesWith(t.policy, func(rule *policy.Rule) bool {
+		return site.SandboxOf(rule) == batch.Inside && reflect.DeepEqual(t.where, agent.PlacementOf(rule))
+	})
 }
 
 // listOutside names the rules whose jobs do not demand the sandbox.

@@ -27,7 +27,7 @@ func (t *trials) checkSoftware(ctx context.Context) (all []Result) {
 		}
 		limited, cancel := context.WithTimeout(ctx, t.cfg.TrialTimeout)
 		result := ok("software "+name, "a trial job has loaded it")
-		_, err := TrySoftware(limited, t.system, t.placed(agent.Trial{Software: name}))
+		_, err := TrySoftware(limited, t.system, t.placed(agent.Trial{Software: name, Sandbox: t.sandbox}))
 		if errors.Is(err, trial.ErrWaiting) {
 			result = t.problemUnlessWaiting(result.Check, err)
 		} else if err != nil {

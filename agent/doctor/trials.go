@@ -61,6 +61,9 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		if !site.IsPersonal() {
 			result, works := t.checkSandbox(ctx, site)
 			sandbox, isProtected = []Result{result}, works && allDemandSandbox(site, t.policy)
+			if works && t.rulesInSandbox(site) != "" {
+				t.sandbox = batch.Inside
+			}
 		}
 		if hasRun {
 			all = append(all, ok("trial job", "it also ran"+t.forRule()))
@@ -98,6 +101,8 @@ type trials struct {
 	where  batch.Placement
 	rule   int // the first of the rules, from 1; 0: there is no rule
 	gpus   int // that each job must ask for
+
+	sandbox batch.Confinement // Inside if it works, and a rule demands it
 }
 
 // trialsOf returns one for each different placement of the policy. Without rules, that is the batch system's default.

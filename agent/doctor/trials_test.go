@@ -33,18 +33,18 @@ func TestLargerTrials(t *testing.T) {
 		want string // the checks, with a "!" before each problem
 		text string
 	}{
-		{"one node", queue{}, "trial job,work folder", ""},
-		{"all is well", queue{has: cluster, answer: failsIf(hasGPU, nil)}, "trial job,work folder,two tasks,GPU", ""},
+		{"one node", queue{}, "trial job,work folder,sandbox", ""},
+		{"all is well", queue{has: cluster, answer: failsIf(hasGPU, nil)}, "trial job,work folder,sandbox,two tasks,GPU", ""},
 		{"launcher starts one task", queue{has: cluster, output: "task\n"},
-			"trial job,work folder,!two tasks,GPU", "batch.mpi"},
+			"trial job,work folder,sandbox,!two tasks,GPU", "batch.mpi"},
 		{"launcher without PMI", queue{has: cluster, output: "alone\ntask\nalone\ntask\n"},
-			"trial job,work folder,two tasks,GPU", "--mpi=pmix"},
+			"trial job,work folder,sandbox,two tasks,GPU", "--mpi=pmix"},
 		{"setting helps", queue{has: cluster, answer: failsIf(hasGPU, &trial.Refusal{Err: refused, Advice: "add this"})},
-			"trial job,work folder,two tasks,!GPU", "add this"},
+			"trial job,work folder,sandbox,two tasks,!GPU", "add this"},
 		{"GPUs are busy", queue{has: cluster, answer: failsIf(hasGPU, trial.ErrWaiting)},
-			"trial job,work folder,two tasks,GPU", "not checked"},
+			"trial job,work folder,sandbox,two tasks,GPU", "not checked"},
 		{"only GPU jobs", queue{has: cluster, answer: failsIf(func(r siteapi.Resources) bool { return !hasGPU(r) }, refused)},
-			"trial job,work folder,two tasks,GPU", "refuses jobs without a GPU"},
+			"trial job,work folder,sandbox,two tasks,GPU", "refuses jobs without a GPU"},
 		{"all refused", queue{has: cluster, err: refused}, "!trial job", "by hand"},
 	} {
 		cfg := Config{TrialTimeout: time.Minute, Batch: func(agent.Config) Batch { return c.q }}

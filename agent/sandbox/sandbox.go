@@ -25,8 +25,9 @@ import (
 // Config describes a site.
 type Config struct {
 	Protected
-	Bwrap string // path of bubblewrap; empty: it is searched in PATH
-	Srun  string // as in batch.Program
+	Bwrap   string // path of bubblewrap; empty: it is searched in PATH
+	Scratch string // as in batch.Starter
+	Srun    string // as in batch.Program
 }
 
 // Sandbox makes the starters of a site's jobs.
@@ -100,7 +101,7 @@ func (s *Sandbox) Starter(spec batch.Spec) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return batch.Starter{Bwrap: s.cfg.Bwrap, Srun: s.cfg.Srun, View: v}.Script(spec), nil
+	return batch.Starter{Bwrap: s.cfg.Bwrap, Srun: s.cfg.Srun, Scratch: s.cfg.Scratch, View: v}.Script(spec), nil
 }
 
 // Command returns the arguments that run the wrapper of a job in the sandbox, on this machine.

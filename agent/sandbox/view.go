@@ -23,7 +23,7 @@ func (v *view) bind(how string, dirs []string) {
 	}
 }
 
-// systemFolders are all that an isolated job sees of the machine, apart from what the policy names.
+// systemFolders are all that a job with batch.Spec.Isolate sees of the machine, apart from what the policy names.
 var systemFolders = []string{
 	"/bin", "/etc", "/lib", "/lib32", "/lib64", "/nix", "/opt", "/sbin", "/sys", "/usr", "/var/cache/fontconfig",
 	"/var/lib/texmf",
@@ -115,6 +115,16 @@ func (s *Sandbox) hiddenPaths(spec batch.Spec) []string {
 	return all
 }
 
+// Hides reports whether a folder of this machine is missing or empty for jobs, unless it is among their data folders.
+func (s *Sandbox) Hides(dir string) bool {
+	dir, err := realPath(dir)
+	if err != nil {
+		return false
+	}
+	isShown := covers(slices.Concat(keptInRun, s.siteInOwnFolders()), dir)
+	return covers(s.hiddenPaths(batch.Spec{}), dir) || covers(ownFolders, dir) && !isShown
+}
+
 // showAttempt mounts the folders that the job can change.
 func (v *view) showAttempt(spec batch.Spec) error {
 	if spec.Dir == "" { // the check of the sandbox
@@ -168,6 +178,9 @@ func (s *Sandbox) wholeMachine(spec batch.Spec) (v view) {
 	v.call("private_tmp", "/tmp", "/var/tmp")
 	v.call("show", append([]string{how}, s.siteInOwnFolders()...)...)
 	protect(true)
+	if s.cfg.Scratch != "" && !covers(ownFolders, s.cfg.Scratch) {
+		v.call("hide", s.cfg.Scratch)
+	}
 	v.call("hide_batch_files")
 	if spec.Scratch != "" {
 		v.call("private_tmp", spec.Scratch)

@@ -144,6 +144,28 @@ func (w *Watch) Ended(j Job, failed bool) {
 	}
 }
 
+// LacksSandbox takes a job whose sandbox did not start. That is a fact about its node, so it needs no comparison.
+func (w *Watch) LacksSandbox(j Job) {
+	if !batch.ValidNode(j.Node) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now, g := time.Now(), group{Work: "sandbox", Owner: j.Owner}
+	s := w.find(g, machine(j.Node))
+	if s == nil && len(w.suspicions) >= 2*siteapi.MaxSuspects {
+		return
+	}
+	if s == nil {
+		s = &suspicion{Group: g, Partition: j.Partition, Begun: now}
+		s.Node, s.Code, s.Since = j.Node, j.Code, now
+		w.suspicions = append(w.suspicions, s)
+	}
+	s.Failed, s.Job, s.Last = s.Failed+1, j.ID, now
+	w.blame(s, now)
+	wake.Up(w.urgent)
+}
+
 // Urgent signals when a Review should not wait, because a node may have to be avoided.
 func (w *Watch) Urgent() <-chan struct{} { return w.urgent }
 

@@ -119,7 +119,7 @@ var agentLayers = [][]string{
 	{"agent/login", "agent/stay", "agent/kept", "agent/systemd", "agent/inplace", "agent/shellenv", "agent/journal"},
 	{"agent/batch/slurm", "agent/batch/pbs", "agent/batch/oar", "agent/batch/gridengine", "agent/batch/htcondor",
 		"agent/batch/local"},
-	{"agent/batch/program"},
+	{"agent/batch/program", "agent/sandbox"},
 	{"agent/batch"},
 	{"agent/client", "agent/staging"},
 	{"agent/jobfile", "agent/transfer", "agent/policy", "agent/audit", "agent/status", "agent/unpack",

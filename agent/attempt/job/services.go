@@ -36,15 +36,16 @@ type Services struct {
 	// RestartProblem is as in agent.Config. It may be nil.
 	RestartProblem func(ctx context.Context, maxAge time.Duration) string
 
-	WorkFolder  string // absolute path of the directory that has the attempts' directories
-	Site        string
-	ClusterID   string
-	IgnoreReads bool           // do not observe which files scripts read
-	Wrapper     WrapperOptions // what the batch system leaves to the wrapper
-	IsLocal     bool           // the batch system is local: it takes each job at once, and uses its name as the id
-	Sandboxed   bool           // a job runs in the sandbox by default
-	CutsNetwork bool           // the sandbox supports batch.Spec.CutNetwork and Isolate
-	Private     []string       // files and folders that no data folder may overlap
+	WorkFolder   string // absolute path of the directory that has the attempts' directories
+	Site         string
+	ClusterID    string
+	IgnoreReads  bool                   // do not observe which files scripts read
+	Wrapper      WrapperOptions         // what the batch system leaves to the wrapper
+	IsLocal      bool                   // the batch system is local: it takes each job at once, and uses its name as the id
+	Sandboxed    bool                   // a job runs in the sandbox by default
+	CutsNetwork  bool                   // the sandbox supports batch.Spec.CutNetwork and Isolate
+	SandboxHides func(path string) bool // nil: the site has no sandbox
+	Private      []string               // files and folders that no data folder may overlap
 
 	Batch       *batch.Tracker
 	Client      *client.Client

@@ -18,6 +18,7 @@ import (
 	"consort/agent/software"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 	"consort/shared/terminal"
 )
@@ -188,8 +189,15 @@ func failureOfExit(d *definition.Definition, p Plan, e *workspace.Ended) error {
 		class = definition.ClassDefinition // ClassUser means that the status is the script's own
 	}
 	noteAdvice(e.Job, d, message)
+	if p.Sandbox == batch.Inside && meetsSandbox.Match(e.Dir.EndOfErrors()) {
+		e.Notes.Add("the job ran in the site's sandbox, where it can write only to its own directories, and cannot use " +
+			"srun, sbatch or other commands of the batch system")
+	}
 	return job.Failf(class, "%s", message)
 }
+
+// meetsSandbox matches the errors of a code that has tried what the sandbox forbids.
+var meetsSandbox = lazyregexp.New(`Read-only file system|(?m)^(srun|sbatch|squeue|scontrol): (error|fatal):`)
 
 // softwareFailure allows another attempt, unless no other site can run the job.
 func softwareFailure(p Plan, e *workspace.Ended, reason string) *job.Failure {

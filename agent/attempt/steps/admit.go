@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -31,7 +33,31 @@ func (s *Steps) admit(ctx context.Context, d *definition.Definition) (*job.Permi
 	if site.Sandbox == batch.Outside && d.WantsIsolation() && s.CutsNetwork { // that is the user's wish, whatever the rule allows
 		site.Sandbox = batch.Inside
 	}
+	if err := s.checkSearchPaths(&site); err != nil {
+		return nil, err
+	}
 	return &site, s.checkCapabilities(d, &site)
+}
+
+// checkSearchPaths returns a Failure if the policy has software in a folder that the job's sandbox hides. The job would
+// silently find another program or library of the same name.
+func (s *Steps) checkSearchPaths(p *job.Permission) error {
+	if !s.InSandbox(p.Sandbox) || s.SandboxHides == nil || p.Image != "" {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Variables)) {
+		if !strings.HasSuffix(name, "PATH") {
+			continue
+		}
+		for _, dir := range filepath.SplitList(p.Variables[name]) {
+			isMounted := func(folder string) bool { return strings.HasPrefix(dir+"/", folder+"/") }
+			if filepath.IsAbs(dir) && s.SandboxHides(dir) && !slices.ContainsFunc(p.ReadOnly, isMounted) {
+				return job.Failf(definition.ClassSiteConfig, "site %s cannot run the job: its policy has %s in %s, and "+
+					"its sandbox hides that directory; the site's administrator must move the software", s.Site, dir, name)
+			}
+		}
+	}
+	return nil
 }
 
 // checkCapabilities returns a Failure if the job needs something that its part of the batch system does not have, or

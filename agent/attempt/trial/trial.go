@@ -143,6 +143,12 @@ func Run(ctx context.Context, site *job.Services, lease siteapi.Lease, observed 
 		return "", fmt.Errorf("the trial job did not end in time: %s", describeStatus(verdict.Status))
 	}
 
+	if exit, err := batch.ReadExit(r.Dir.Meta()); err == nil && exit.SandboxError() != nil {
+		broken := exit.SandboxError()
+		broken.Node = cmp.Or(verdict.Record.Node, broken.Node)
+		return "", broken
+	}
+
 	if observed != nil {
 		observed(report())
 	}

@@ -19,7 +19,7 @@ var WayOut = batch.WayOut{
 		submitHeld + `try`,
 		submitHeld + `try -addr "$found"`,
 	},
-	Lookup: `head -n 1 "$(condor_config_val SCHEDD_ADDRESS_FILE)" || condor_status -schedd -af MyAddress | head -n 1`,
+	Lookup:    `head -n 1 "$(condor_config_val SCHEDD_ADDRESS_FILE)" || condor_status -schedd -af MyAddress | head -n 1`,
 	Variables: []string{"CONDOR_CONFIG"},
 	Refusal:   lazyregexp.New(`(?i)authenticat|authoriz|DENIED|address of local schedd`),
 }

@@ -52,7 +52,7 @@ func TestSandboxNeverStarts(t *testing.T) {
 	f := failingSandbox(t, sandboxTries)
 	spec := submit(t, f, nil, "touch ran")
 	a := f.ended(t, spec.Name)
-	if a.Succeeded() || !strings.Contains(a.Reason, batch.SandboxProblem) || !strings.Contains(a.Reason, mountGone) {
+	if a.Succeeded() || !strings.Contains(a.Reason, "sandbox did not start") || !strings.Contains(a.Reason, mountGone) {
 		t.Errorf("the job ended as %+v, want the message of bubblewrap as its reason", a)
 	}
 	if !isMissing(filepath.Join(spec.WorkDir, "ran")) {

@@ -41,6 +41,7 @@ func newSharedSite(t *testing.T, system sitetest.System, batch string, settings 
 	outside.as = s.admin.as[len(s.Enter()):]
 	outside.ok(`echo ` + token + ` | consort-agent enroll --server $CONSORT_SERVER --token-file - --batch ` + system.Name +
 		` --dir ~/agent --work ~/jobs; sed -i '/^pack/d; /^\[batch\]/a ` + batch + `' ~/agent/agent.toml`)
+	outside.ok("mkdir -p ~/big-disk ~/agent/state; ln -s ~/big-disk ~/agent/state/cache") // as the manual says
 	if !system.OwnNetwork {
 		s.admin.serve("consort-agent run --config ~/agent/agent.toml")
 	}
@@ -73,6 +74,7 @@ END`)
 	s.bob.ok(`cat >bob.sh <<'END'
 find /tmp/ /var/tmp /dev/shm -maxdepth 3 -name 'of-ad[a].txt' 2>/dev/null
 find ` + s.Dir + ` -name 'of-ad[a].txt' -o -name input.txt -o -name agent.key -o -name policy.toml 2>/dev/null
+ls ` + s.admin.home + `/big-disk
 grep -l 'of-ad[a]' /proc/[0-9]*/cmdline
 ls ` + s.dir + `/state ` + s.admin.home + `/jobs/* 2>/dev/null | grep -e ` + job + ` -e journal
 touch ` + s.admin.home + `/.bashrc 2>/dev/null && echo has written
@@ -103,6 +105,10 @@ func TestSandboxAtSlurm(t *testing.T) {
 
 	u.want(125, "consort run --nodes 2 true", "cannot use several nodes", "personal site", "sandbox = false")
 	u.ok("consort run -q --gpus 1 --memory 100MiB sh -c 'echo gpu $CUDA_VISIBLE_DEVICES'", "gpu 0")
+	u.want(1, "consort run --memory 100MiB srun true", "ran in the site's sandbox")
+	s.admin.ok(`mkdir ~/agent/bin; printf '[software.own]\npath = ["%s"]\n' ~/agent/bin >>~/agent/policy.toml`)
+	u.until("consort run --dry-run --memory 100MiB --software own true")
+	u.want(125, "consort run --memory 100MiB --software own true", "its sandbox hides that directory")
 	t.Run("mpirun", func(t *testing.T) {
 		testenv.Need(t, "mpirun")
 		u.in(t).ok("consort run -q --tasks 2 --memory 300MiB sh -c 'mpirun --bind-to none echo task | xargs'", "task task")
@@ -146,4 +152,16 @@ func TestOpenBatchSystem(t *testing.T) {
 	s := newSharedSite(t, sitetest.GridEngine, "pack = false")
 	s.admin.ok(s.agent("allow --yes --scripts --wait 5m --key "+s.alice.ok("consort -q key")),
 		"this rule gets no jobs", "can use the batch system", "!sandbox = true")
+}
+
+// TestNodeWithoutSandbox: one broken node stops neither the site nor a job.
+func TestNodeWithoutSandbox(t *testing.T) {
+	s := newSharedSite(t, sitetest.Slurm, `bwrap = "../bwrap"`, "NODES=2", "ACCT=0")
+	s.admin.ok(`printf '%s\n' '#!/bin/sh' 'case $SLURMD_NODENAME in *n1) echo no namespaces >&2; exit 1 ;; esac' \
+		'exec bwrap "$@"' >~/bwrap; chmod +x ~/bwrap`)
+	s.allowBoth("--wait 5m", "sandbox = true")
+
+	job := s.alice.ok("consort run -q --detach --memory 100MiB sh -c 'echo ran on $SLURMD_NODENAME'")
+	s.alice.ok("consort run -q --attach "+job+"; consort job get "+job, "n2\n", "sandbox did not start", "no namespaces")
+	s.admin.until(s.agent("status") + " | grep -q 'n1 may be broken'")
 }

@@ -45,7 +45,7 @@ func (l *Launch) needsOwnBatchJob(r *workspace.Ready) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if sharing.IsFolder(sign) && site.Image == "" { // a container has its own /tmp
+	if sharing.IsFolder(sign) && site.Image == "" && !r.IsSandboxed() { // a container or a sandbox has its own /tmp
 		l.Notes.Add("the code seems to use a fixed file name in %s, so it may clash with other jobs on the same node; "+
 			"its author should use $TMPDIR", sign)
 	}
