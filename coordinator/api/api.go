@@ -197,7 +197,7 @@ func New(cfg Config) (*Server, error) {
 	s.app.Get(embedScript, page.SendEmbedScript)
 	s.app.Get(page.LogoPath, page.SendLogo)
 	if cfg.PrivateLogins {
-		s.app.Use(keepHostPrivate, endCookiesWithProcess())
+		s.app.Use(keepHostPrivate, endCookiesWithProcess(), newPortalTickets().withholdSession)
 	}
 	if cfg.Owner != nil {
 		s.app.Get(ownerLoginPath, cfg.Owner.logIn)

@@ -43,10 +43,11 @@ func moveToPrivateHost(c *fiber.Ctx) error {
 	return page.SeeOther(c, originWith(c, strings.ToLower(rand.Text())+privateSuffix)+page.Address(c))
 }
 
-// keepHostPrivate moves the login page to a private host name, and keeps the browser there.
+// keepHostPrivate moves the login pages to a private host name, and keeps the browser there.
 func keepHostPrivate(c *fiber.Ctx) error {
-	isLoginPage := c.Method() == fiber.MethodGet && c.Path() == "/login" && page.WantsHTML(c)
-	isForPortal := strings.HasPrefix(c.Query("next"), "/login/portal") // which takes answers only from the origin that it knows
+	startsSession := c.Path() == "/login" || c.Path() == "/password"
+	isLoginPage := c.Method() == fiber.MethodGet && startsSession && page.WantsHTML(c)
+	isForPortal := strings.HasPrefix(c.Query("next"), page.PortalLoginPath) // see portalticket.go
 	if isLoginPage && !isForPortal && isAtSharedHost(c) {
 		return moveToPrivateHost(c)
 	}

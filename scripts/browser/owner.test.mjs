@@ -115,3 +115,38 @@ play("a login with the token gives nothing to other ports, and ends with the ser
     assert.equal(status, 401, "the cookie that the next program at the port gets still works");
   });
 }));
+
+play("the login for a portal sets no cookie", (open) => withFolder(async (data) => {
+  let consort;
+  const port = await listen(http.createServer((_, answer) => {
+    answer.setHeader("Connection", "close").setHeader("Content-Type", "text/html").end(`
+      <script src="${consort}/embed.js"></script>
+      <button onclick="Consort.logIn(['probe']).then((user) => this.textContent = 'Hello ' + user)">Log in</button>`);
+  }));
+  const portal = `http://127.0.0.1:${port}`;
+  const token = "a-long-secret-of-the-owner";
+  const flags = ["--token-file", join(data, "token"), "--config", join(data, "coordinator.toml")];
+  await writeFile(flags[1], token, { mode: 0o600 });
+  await writeFile(flags[3], `origins = ["${portal}"]\n`, { mode: 0o600 });
+
+  await withDev(data, flags, async (server) => {
+    consort = server;
+    const page = await open({ server: portal, expected });
+    const [popup] = await Promise.all([page.waitForEvent("popup"), page.getByRole("button").click()]);
+    await popup.getByText("Log in with an access token").click();
+    await popup.getByLabel("Access token").fill(token);
+    await popup.getByRole("button", { name: "Log in with the token" }).click();
+    const allow = popup.getByRole("button", { name: "Allow" });
+    await allow.waitFor();
+    const ticket = new URL(popup.url()).searchParams.get("ticket");
+    await allow.click().catch((error) => assert.match(error.message, /closed/));
+    await page.getByText("Hello dev").waitFor();
+
+    assert.deepEqual(await page.context().cookies(), [], "other ports would get these cookies");
+    assert.equal(await page.evaluate(async () => (await Consort.fetch("/api/v1/jobs")).status), 200);
+    const headers = { cookie: `consort-session=${ticket}`, "Sec-Fetch-Site": "none" };
+    const { status } = await fetch(`${server}/api/v1/users?${new URLSearchParams({ ticket })}`, { headers });
+    assert.equal(status, 401, "the ticket works outside the portal's login");
+    await page.close();
+  });
+}));

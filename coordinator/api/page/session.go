@@ -1,6 +1,7 @@
 package page
 
 import (
+	"net/http"
 	"strings"
 	"time"
 
@@ -12,6 +13,13 @@ import (
 
 // sessionCookie is the name of the cookie with the session of a browser.
 const sessionCookie = "consort-session"
+
+// PortalLoginPath is opened in a window by the page of a portal. The token goes back in a message from window to
+// window, so it is in no address.
+const PortalLoginPath = "/login/portal"
+
+// TicketParameter replaces the session cookie at PortalLoginPath of consort dev.
+const TicketParameter = "ticket"
 
 // sessionCookieLife is longer than a session. So a form that is still open when the session ends is not taken for one of
 // an anonymous user.
@@ -59,4 +67,20 @@ func Sessions(c *fiber.Ctx) []string { return Cookies(c, sessionCookie) }
 // SetSession sets the session of a browser; "" ends it.
 func SetSession(c *fiber.Ctx, session string) {
 	SetCookie(c, sessionCookie, session, sessionCookieLife)
+}
+
+// UseSession lets a request count as if it had come with a session.
+func UseSession(c *fiber.Ctx, session string) {
+	c.Request().Header.SetCookie(cookieName(c, sessionCookie), session)
+}
+
+// TakeBackSession removes a new session from the answer, and returns it; "" if there is none.
+func TakeBackSession(c *fiber.Ctx) string {
+	name := cookieName(c, sessionCookie)
+	cookie, err := http.ParseSetCookie(string(c.Response().Header.PeekCookie(name)))
+	if err != nil || cookie.Value == "" {
+		return ""
+	}
+	c.Response().Header.DelCookie(name)
+	return cookie.Value
 }

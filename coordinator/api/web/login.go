@@ -41,7 +41,7 @@ func (h *Handlers) sendLogin(c *fiber.Ctx, p loginPage) error {
 
 // isPortalLogin reports whether the page after a login answers a portal, which has opened this window.
 func isPortalLogin(c *fiber.Ctx, next string) bool {
-	return strings.HasPrefix(next, page.Root(c)+portalLoginPath)
+	return strings.HasPrefix(next, page.Root(c)+page.PortalLoginPath)
 }
 
 // loginFields are the fields of a login.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -20,10 +21,6 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 )
-
-// portalLoginPath is opened in a window by the page of a portal. The token goes back in a message from window to
-// window, so it is in no address.
-const portalLoginPath = "/login/portal"
 
 // portalPage asks a user whether the page of a portal may run codes for them.
 type portalPage struct {
@@ -107,8 +104,11 @@ func (h *Handlers) newPortalPage(c *fiber.Ctx, origin, codes, jobs string) (*por
 	}
 
 	p := &portalPage{
-		Action: page.Root(c) + portalLoginPath, Origin: origin, User: user.Name,
+		Action: page.Root(c) + page.PortalLoginPath, Origin: origin, User: user.Name,
 		Life: page.Duration(accounts.PortalTokenLife),
+	}
+	if ticket := c.Query(page.TicketParameter); ticket != "" {
+		p.Action += "?" + url.Values{page.TicketParameter: {ticket}}.Encode()
 	}
 	if err := h.addConsents(c, p, user); err != nil {
 		return nil, err

@@ -85,8 +85,8 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post("/logout", h.postLogout)
 	r.Get("/login/program", h.getProgramLogin)
 	r.Post("/login/program", h.postProgramLogin)
-	r.Get(portalLoginPath, h.getPortalLogin)
-	r.Post(portalLoginPath, h.postPortalLogin)
+	r.Get(page.PortalLoginPath, h.getPortalLogin)
+	r.Post(page.PortalLoginPath, h.postPortalLogin)
 	for _, p := range h.OpenID {
 		r.Get(openIDPath(p), func(c *fiber.Ctx) error { return h.beginOpenID(c, p) })
 		r.Get(openIDPath(p)+"/callback", func(c *fiber.Ctx) error { return h.finishOpenID(c, p) })
