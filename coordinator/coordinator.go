@@ -179,7 +179,11 @@ func (s *Server) listen(context.Context) error {
 		if l.address == "" {
 			continue
 		}
-		listener, err := s.cfg.Listen("tcp", l.address)
+		listen := s.cfg.Listen
+		if l.into == &s.http && s.cfg.PrivateLogins {
+			listen = atBothLocalhosts(listen)
+		}
+		listener, err := listen("tcp", l.address)
 		if err != nil {
 			if errors.Is(err, syscall.EADDRINUSE) {
 				err = fmt.Errorf("%w; is another consort running? choose another address for %s", err, l.key)

@@ -34,6 +34,10 @@ func TestGuestsOfDev(t *testing.T) {
 	guest := owner.otherAccount()
 
 	owner.ok(askAsOperator, "status 200")
+	if addresses, _ := os.ReadFile("/proc/net/if_inet6"); strings.Contains(string(addresses), " lo\n") {
+		owner.ok("CONSORT_SERVER=http://[::1]:${CONSORT_SERVER##*:}; "+askAsOperator, "status 200")
+		guest.ok("CONSORT_SERVER=http://[::1]:${CONSORT_SERVER##*:}; "+askAsOperator, "status 401")
+	}
 	owner.ok(askAsOperator+"-H 'X-Forwarded-For: 192.0.2.1'", "status 401")
 	owner.ok(askAsOperator+"-H 'Host: localhost:9'", "status 401")
 	owner.ok(`echo "env -i `+askAsOperator+`" >private.sh; consort run private.sh`, "status 401")
