@@ -127,7 +127,7 @@ play("the login for a portal sets no cookie", (open) => withFolder(async (data) 
   const token = "a-long-secret-of-the-owner";
   const flags = ["--token-file", join(data, "token"), "--config", join(data, "coordinator.toml")];
   await writeFile(flags[1], token, { mode: 0o600 });
-  await writeFile(flags[3], `origins = ["${portal}"]\n`, { mode: 0o600 });
+  await writeFile(flags[3], `data = "${data}"\norigins = ["${portal}"]\n`, { mode: 0o600 });
 
   await withDev(data, flags, async (server) => {
     consort = server;
@@ -145,7 +145,7 @@ play("the login for a portal sets no cookie", (open) => withFolder(async (data) 
     assert.deepEqual(await page.context().cookies(), [], "other ports would get these cookies");
     assert.equal(await page.evaluate(async () => (await Consort.fetch("/api/v1/jobs")).status), 200);
     const headers = { cookie: `consort-session=${ticket}`, "Sec-Fetch-Site": "none" };
-    const { status } = await fetch(`${server}/api/v1/users?${new URLSearchParams({ ticket })}`, { headers });
+    const { status } = await fetch(`${server}/account?${new URLSearchParams({ ticket })}`, { headers });
     assert.equal(status, 401, "the ticket works outside the portal's login");
     await page.close();
   });
