@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"uuid"
 
 	"consort/coordinator"
 	"consort/coordinator/api"
@@ -73,7 +74,7 @@ type strangers struct {
 
 func newStrangers(t *testing.T, change ...func(*coordinator.Config)) *strangers {
 	w := &strangers{privacy: startPrivacy(t, change...)}
-	w.first, w.second = &owner{name: "anonymous", salt: ids.NewKey()}, &owner{name: "anonymous", salt: ids.NewKey()}
+	w.first, w.second = &owner{name: "anonymous", salt: uuid.NewV4().String()}, &owner{name: "anonymous", salt: uuid.NewV4().String()}
 	for _, o := range []*owner{w.first, w.second} {
 		w.create(o, "RUN") // it is not retracted, and so can be reused
 		w.Site.Complete(o.jobs[0], coordtest.MainOutput(o.text("result")))
@@ -188,21 +189,28 @@ func (w *strangers) wantNoLeak(t *testing.T) {
 // gives them no file.
 func TestNamesOfGuests(t *testing.T) {
 	w := coordtest.NewWorld(t, coordtest.WithGuests)
-	const uuid = "8f14e45f-ceea-467f-a0e6-4f1b2c3d4e5f"
-	for name, want := range map[string]int{"night-042": 400, "night-" + uuid: 201, ids.NewKey(): 201} {
+	for name, want := range map[string]struct{ asKey, asName int }{
+		"night-042":                        {400, 400},
+		"periodogramofallunpublishedstars": {400, 400},
+		"PERIODOGRAMOFALLUNPUBLISHEDSTARS": {400, 400},
+		"night-" + uuid.Nil().String():     {400, 400},
+		"night-" + uuid.NewV4().String():   {201, 201},
+		ids.NewKey():                       {201, 400},
+		"8f14e45fceea467fa0e64f1b2c3d4e5f": {201, 400},
+	} {
 		key := tusHeader()
 		key.Set("Idempotency-Key", name)
 		sweep := fmt.Sprintf(`{"name":%q,"definition":"probe","each":[{"name":"text","text":"a,b"}]}`, name)
-		w.Want(want, sendWith(w, key, "POST", "/api/v1/jobs", `{"definition":"probe"}`))
-		w.Want(want, w.Do(coordtest.Request{Method: http.MethodPost, Path: "/api/v1/uploads", Header: key}))
-		w.Want(want, sendWith(w, http.Header{}, "POST", "/api/v1/sweeps", sweep))
+		w.Want(want.asKey, sendWith(w, key, "POST", "/api/v1/jobs", `{"definition":"probe"}`))
+		w.Want(want.asKey, w.Do(coordtest.Request{Method: http.MethodPost, Path: "/api/v1/uploads", Header: key}))
+		w.Want(want.asName, sendWith(w, http.Header{}, "POST", "/api/v1/sweeps", sweep))
 	}
 
 	job := w.Create("trial", "PHASE", "RUN")
 	w.Site.Complete(job, coordtest.MainOutput("unpublished"))
 	result := w.View(job).Results[0]
 	files := fmt.Sprintf(`{"files":[{"sha256":%q,"size":%d}]}`, result.SHA256, result.Size)
-	a := w.Want(http.StatusOK, sendWith(w, http.Header{}, "POST", "/api/v1/sweeps/"+ids.NewKey()+"/missing", files))
+	a := w.Want(http.StatusOK, sendWith(w, http.Header{}, "POST", "/api/v1/sweeps/"+uuid.NewV4().String()+"/missing", files))
 	if !strings.Contains(a.Text(), result.SHA256) {
 		t.Errorf("the missing files are %s, want also the result of another guest", a.Text())
 	}

@@ -103,7 +103,7 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	}
 	var hash []byte
 	if r.Key != "" {
-		err := s.cfg.Guard.CheckName(p, "idempotency key", r.Key)
+		err := s.cfg.Guard.CheckKey(p, r.Key)
 		if err != nil {
 			return nil, err
 		}

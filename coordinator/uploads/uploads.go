@@ -110,7 +110,7 @@ func (s *Service) Begin(ctx context.Context, p auth.Principal, key string, size 
 		return nil, err
 	}
 	key = cmp.Or(key, ids.NewKey())
-	if err := s.cfg.Guard.CheckName(p, "idempotency key", key); err != nil {
+	if err := s.cfg.Guard.CheckKey(p, key); err != nil {
 		return nil, err
 	}
 	id := s.idFor(p, key)

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+	"uuid"
 
-	"consort/shared/ids"
 	"consort/shared/retry"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -89,7 +89,7 @@ func (s *sweepBench) jobChain(ctx context.Context, last userapi.Ref) (_ func() e
 func (s *sweepBench) sweepChain(ctx context.Context, first userapi.Ref) (func() error, error) {
 	name, input := "", "consort:"+first.ID+"/fit"
 	for range chainSteps {
-		name = "step-" + ids.NewKey()
+		name = "step-" + uuid.NewV4().String()
 		each := []userapi.Each{{Name: "earlier", Text: input}}
 		if err := s.submitSweep(ctx, userapi.SubmitSweep{Name: name, Definition: "step", Each: each}); err != nil {
 			return nil, err

@@ -13,12 +13,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"uuid"
 
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent"
 	"consort/coordinator/auth"
-	"consort/shared/ids"
 	"consort/shared/userapi"
 )
 
@@ -270,7 +270,7 @@ func (s *sweepBench) measureSubmit(ctx context.Context) error {
 	submit := func(varies, text string) func() error {
 		each := []userapi.Each{{Name: varies, Text: text}}
 		return func() error {
-			return s.submitSweep(ctx, userapi.SubmitSweep{Name: "scan-" + ids.NewKey(), Definition: "parked", Each: each})
+			return s.submitSweep(ctx, userapi.SubmitSweep{Name: "scan-" + uuid.NewV4().String(), Definition: "parked", Each: each})
 		}
 	}
 	if err := s.measureFirst(ctx, submitFigure, submit("a", fmt.Sprint("1..", s.rows))); err != nil {

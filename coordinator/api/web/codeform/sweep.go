@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/auth"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
@@ -74,8 +75,7 @@ func (f *codeForm) isSweep(a *answers) bool {
 // suggestedName returns a name that no other sweep of the user is likely to have, and that no other guest can guess.
 func (f *codeForm) suggestedName() string {
 	if f.Guard.IsGuest(f.user) {
-		const room = 37
-		return f.code.Name[:min(len(f.code.Name), room)] + "-" + ids.NewKey()
+		return auth.Unguessable(f.code.Name)
 	}
 	const room = 48
 	return f.code.Name[:min(len(f.code.Name), room)] + time.Now().UTC().Format("-0102-150405")
@@ -250,7 +250,7 @@ func (f *codeForm) count(a *answers, s *submit) *tally {
 	if len(t.problems) == 0 {
 		trial := s.SubmitSweep
 		if trial.DryRun = true; s.hasUnsent && ids.ValidSweepName(trial.Name) {
-			trial.Name = ids.NewKey() // such files cannot be compared with those of an earlier submit
+			trial.Name = auth.Unguessable("trial") // such files cannot be compared with those of an earlier submit
 		}
 		var err error
 		change, err = f.Sweeps.Submit(f.ctx, f.user, trial)
