@@ -19,6 +19,8 @@ type LoginPage struct {
 	URL     string `json:"url,omitempty"`     // the page where the user confirms the login
 	Code    string `json:"code,omitempty"`    // the page shows the same one
 	Seconds int    `json:"seconds,omitempty"` // for which the page can be used
+	// Optional is true if the caller manages the server without a login, like the owner of consort dev.
+	Optional bool `json:"optional,omitempty"`
 }
 
 // BeginLogin begins the login of a program.

@@ -15,7 +15,8 @@ import (
 // beginLogin returns the address at which a user confirms the login of a program. Everybody may call it: it stores
 // nothing, and the answer is worth nothing without a user who confirms it.
 func (h *Handlers) beginLogin(c *fiber.Ctx) error {
-	if !request.GetInfo(c).CanLogin {
+	info := request.GetInfo(c)
+	if !info.CanLogin {
 		return c.JSON(userapi.LoginPage{})
 	}
 	var r userapi.BeginLogin
@@ -35,7 +36,7 @@ func (h *Handlers) beginLogin(c *fiber.Ctx) error {
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	return c.JSON(userapi.LoginPage{
 		URL: request.Base(c) + "/login/program?request=" + signed, Code: code,
-		Seconds: int(accounts.ProgramLoginLife / time.Second),
+		Seconds: int(accounts.ProgramLoginLife / time.Second), Optional: info.Principal.Anonymous && info.IsAdmin,
 	})
 }
 

@@ -108,3 +108,21 @@ def test_nothing_goes_to_the_port_of_another_account():
     LOGINS.unlink()
     assert _login.find_server(None) == ("http://127.0.0.1:8080", True)
     assert _login.find_server("http://127.0.0.1:8080") == ("http://127.0.0.1:8080", False)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="consort dev runs only on Linux")
+def test_the_owner_of_dev_needs_no_login_when_it_has_users(monkeypatch):
+    monkeypatch.setattr(_login, "_wait_for_user", lambda *_: pytest.fail("connect() waits for a login, want none"))
+    argv = [os.environ["CONSORT_PROGRAM"], "dev", "--data", "dev", "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0"]
+    with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as dev:
+        try:
+            server = re.search(r"http=(\S+)", dev.stdout.readline())[1]
+            command_line("--server", server, "user", "add", "ada")
+            assert consort.connect(server)["probe"].name == "probe"
+
+            _config.save_login(server, {"user": "ada", "token": "ended"})
+            monkeypatch.setattr(_login, "_wait_for_user", lambda *_: "ada")
+            consort.connect(server)
+            assert _config.saved_token(server) != "ended", "a login that has ended must be renewed"
+        finally:
+            dev.terminate()

@@ -39,7 +39,8 @@ def log_in(connection: Connection, token: str | None, may_ask: bool) -> None:
     if not all("!" <= character <= "~" for character in connection.token):
         raise LoginError("the token contains spaces, line breaks or characters that are not ASCII; copy it again")
 
-    if connection.token:
+    had_login = bool(connection.token)
+    if had_login:
         try:
             with contextlib.suppress(Refused):  # the token is valid, but not for its account
                 connection.get(path("account"))
@@ -49,15 +50,17 @@ def log_in(connection: Connection, token: str | None, may_ask: bool) -> None:
                 raise
         connection.token = ""
     if may_ask:
-        _log_in_by_browser(connection)
+        _log_in_by_browser(connection, had_login)
 
 
-def _log_in_by_browser(connection: Connection) -> None:
+def _log_in_by_browser(connection: Connection, had_login: bool) -> None:
     """Make a token, and wait until the user has confirmed it. The address that the user opens has only its hash."""
     token = secrets.token_hex(20)
     request = {"sha256": hashlib.sha256(token.encode()).hexdigest(), "scope": "all", "days": _DAYS}
     page = connection.post(path("login"), {**request, "machine": socket.gethostname() or "an unknown machine"})
     if not page.get("url"):  # the server has no users
+        return
+    if page.get("optional") and not had_login:  # a user whose login has ended must not silently become the owner
         return
 
     _show(page)
