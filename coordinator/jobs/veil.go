@@ -43,7 +43,7 @@ func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
 	if w.hidesKeys {
 		w.script = s.script(r.Definition, r.DefinitionVersion)
 	}
-	if w.showsSources && !w.hidesFileKeys {
+	if w.showsSources && !w.hidesFileKeys && !w.hidesPrivate {
 		return nil
 	}
 	return w

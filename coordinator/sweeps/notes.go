@@ -13,7 +13,7 @@ func (s *Sheet) Notes() (notes []string) {
 	if note := s.valuesNote(); note != "" {
 		notes = append(notes, note)
 	}
-	if s.hasMoreValues {
+	if s.shownReturned().hasMore {
 		notes = append(notes, fmt.Sprintf("the rows returned values with more than %d different names; the "+
 			"remaining values are shown only in their jobs", maxReturned))
 	}

@@ -26,22 +26,28 @@ type returnedColumn struct {
 	mixedUnits bool
 }
 
-// addReturned adds the columns that the values of a row need. A column gets a type that fits all its cells.
-func (s *Sheet) addReturned(row *Row) {
+// returnedColumns are the columns of the values that some rows have returned.
+type returnedColumns struct {
+	all     []returnedColumn
+	hasMore bool // the rows have returned more than maxReturned different names
+}
+
+// add adds the columns that the values of a row need. A column gets a type that fits all its cells.
+func (columns *returnedColumns) add(row *Row) {
 	for n, v := range row.Values {
 		i := n // mostly, all rows have the same values
-		if i >= len(s.returned) || s.returned[i].name != v.Name {
-			i = slices.IndexFunc(s.returned, func(c returnedColumn) bool { return c.name == v.Name })
+		if i >= len(columns.all) || columns.all[i].name != v.Name {
+			i = slices.IndexFunc(columns.all, func(c returnedColumn) bool { return c.name == v.Name })
 		}
-		if i < 0 && len(s.returned) == maxReturned {
-			s.hasMoreValues = true
+		if i < 0 && len(columns.all) == maxReturned {
+			columns.hasMore = true
 			continue
 		}
 		if i < 0 {
-			i, s.returned = len(s.returned), append(s.returned, returnedColumn{name: v.Name, position: n})
+			i, columns.all = len(columns.all), append(columns.all, returnedColumn{name: v.Name, position: n})
 		}
 		if v.Text != "" {
-			s.returned[i].add(v.Type.Returned(), row.unitOf(v))
+			columns.all[i].add(v.Type.Returned(), row.unitOf(v))
 		}
 	}
 }
@@ -79,11 +85,12 @@ func (s *Sheet) appendReturned(all []Column) []Column {
 	for _, c := range slices.Concat(all, s.StateColumns()) {
 		taken = append(taken, strings.ToLower(c.Name))
 	}
-	for _, r := range s.returned {
+	shown := s.shownReturned().all
+	for _, r := range shown {
 		c := s.columnOf(r)
 		base := strings.TrimSuffix(r.name, definition.ErrorSuffix) // an error keeps the name of its value
 		if slices.Contains(taken, strings.ToLower(r.name)) || slices.Contains(taken, strings.ToLower(base)) &&
-			slices.ContainsFunc(s.returned, func(other returnedColumn) bool { return other.name == base }) {
+			slices.ContainsFunc(shown, func(other returnedColumn) bool { return other.name == base }) {
 			c.Name, c.RenamedFrom = returnedPrefix+r.name, r.name
 		}
 		all = append(all, c)

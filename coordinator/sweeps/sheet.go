@@ -19,10 +19,9 @@ import (
 type Sheet struct {
 	Roster
 
-	hasMoreValues bool     // the rows have returned more than maxReturned different names
-	changed       []string // names that do not vary, but that retries have changed
-	rows          []*Row   // nil for a row that never had a job
-	returned      []returnedColumn
+	changed       []string                 // names that do not vary, but that retries have changed
+	rows          []*Row                   // nil for a row that never had a job
+	returned      returnedColumns          // of all rows, also the private ones; see shownReturned
 	versions      []*definition.Definition // that rows have
 	rowsOf        map[string]int           // by version
 	coreSeconds   float64
@@ -33,6 +32,7 @@ type Sheet struct {
 	failures      func() []failure
 	secondsPerRow func() float64
 	valuesNote    func() string
+	shownReturned func() *returnedColumns // what the reader may know
 
 	// Doubts says why completed rows may be wrong: their inputs are out of date, or their version has a notice.
 	// Open sets it.
@@ -102,7 +102,7 @@ func (s *Sheet) refreshed(v *state.View, o *outline, codes *definitions.Service)
 	if s != nil {
 		copy(next.rows, s.rows)
 		next.changed, next.coreSeconds, next.resultMemory = s.changed, s.coreSeconds, s.resultMemory
-		next.returned, next.hasMoreValues = slices.Clone(s.returned), s.hasMoreValues
+		next.returned = returnedColumns{all: slices.Clone(s.returned.all), hasMore: s.returned.hasMore}
 	}
 	if s == nil || s.plan != o.plan {
 		next.changed = o.plan.changedNames()
@@ -114,6 +114,7 @@ func (s *Sheet) refreshed(v *state.View, o *outline, codes *definitions.Service)
 	next.countVersions()
 	next.failures, next.secondsPerRow = sync.OnceValue(next.groupFailures), sync.OnceValue(next.measurePace)
 	next.valuesNote = sync.OnceValue(next.describeValueNotes)
+	next.shownReturned = func() *returnedColumns { return &next.returned }
 	return next, next.readDestruction(v)
 }
 
@@ -144,7 +145,7 @@ func (s *Sheet) readChangedRows(v *state.View, codes *definitions.Service) error
 		s.coreSeconds += row.CoreSeconds
 		s.resultMemory += row.resultMemory()
 		if s.current(int(stored.Index)) != nil {
-			s.addReturned(row)
+			s.returned.add(row)
 		}
 	}
 	return nil

@@ -24,7 +24,19 @@ func (s *Service) forReader(p auth.Principal, sheet *Sheet) *Sheet {
 		veiled.outline = &shown
 	}
 	veiled.failures, veiled.valuesNote = sync.OnceValue(veiled.groupFailures), sync.OnceValue(veiled.describeValueNotes)
+	if veil.HidesPrivate() {
+		veiled.shownReturned = sync.OnceValue(veiled.sharedReturned)
+	}
 	return &veiled
+}
+
+// sharedReturned returns the columns of the values that are shared, because a name can be private too.
+func (s *Sheet) sharedReturned() *returnedColumns {
+	columns := new(returnedColumns)
+	for i := range s.Len() {
+		columns.add(s.Row(i))
+	}
+	return columns
 }
 
 // texts returns the values of a parameter, input or resource as the reader may know them.
