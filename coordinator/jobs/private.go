@@ -219,6 +219,7 @@ func (s *Service) hidePrivate(v *state.View, p auth.Principal, j *Job) (err erro
 		return nil
 	}
 	j.isShared = true
+	j.lacksLogs = hasPrivateLog(j.Attempt) || hasPrivateLog(j.ResultsPart)
 	j.Attempt = j.SharedAttempt(j.Attempt)
 	j.ResultsPart = j.SharedAttempt(j.ResultsPart)
 	if j.Results == nil {
@@ -307,6 +308,9 @@ func (j *Job) SharedAttempt(a *state.Attempt) *state.Attempt {
 	return shared
 }
 
+// LacksFiles reports whether the reader lacks some of the job's outputs, or of its newest logs.
+func (j *Job) LacksFiles() bool { return j.Private != nil || j.lacksLogs }
+
 // HasPrivate reports whether the reader lacks outputs or logs of the attempt that has made the results.
 func (j *Job) HasPrivate(v *state.View) (bool, error) {
 	if !j.isShared || j.Private != nil {
@@ -367,6 +371,19 @@ func (j *Job) HidesRunningFiles() bool { return j.isShared && hasSecrets(j.Spec)
 // HidesRunningFile reports whether the reader does not get a file that the running job has written.
 func (j *Job) HidesRunningFile(path string) bool {
 	return j.HidesRunningFiles() || j.isShared && isHiddenOutput(j.Definition, path)
+}
+
+// hidesProgressText reports whether p, who may read the job, gets only the fraction: no site searches the text.
+func (s *Service) hidesProgressText(p auth.Principal, j *state.Job) bool {
+	if s.ReadsPrivate(p, auth.Job(j)) {
+		return false
+	}
+	var spec *state.Spec
+	err := s.cfg.State.View(func(v *state.View) (err error) {
+		spec, err = v.Spec(j.Id)
+		return err
+	})
+	return err != nil || hasSecrets(spec)
 }
 
 // HidesPrivate reports whether the reader of a sweep needs SharedRow.

@@ -42,6 +42,7 @@ type Job struct {
 	noTransfers  bool           // its reader may not have results sent that stay at their site
 	hidesSources bool           // its reader may not know Spec.Sources, which is a hash of what other jobs have made
 	isShared     bool           // its reader gets no private files
+	lacksLogs    bool           // some of its logs are private
 	lacksMain    bool           // its main result is private
 	quotesScript bool           // see mayQuoteScript
 	wholeSpec    *state.Spec    // Spec before anything was hidden from its reader

@@ -13,8 +13,15 @@ import (
 	"consort/shared/uws"
 )
 
-// Progress returns what the code of a job reports while it runs. The caller has checked the right to read the job.
-func (s *Service) Progress(j *state.Job) progress.Report { return s.cfg.Progress.Of(j) }
+// Progress returns what the code of a job reports while it runs. The caller has checked that p may read the job.
+// It must not be used inside a view of the state.
+func (s *Service) Progress(p auth.Principal, j *state.Job) progress.Report {
+	report := s.cfg.Progress.Of(j)
+	if report.Text != "" && s.hidesProgressText(p, j) {
+		report.Text = ""
+	}
+	return report
+}
 
 // WaitForVersion returns when a job has another version than this one or new progress, or after timeout (at most
 // MaxWait). With the version 0, it waits until the job has ended or is HELD. It fails like Wait.
@@ -25,7 +32,7 @@ func (s *Service) WaitForVersion(
 	return s.WaitUntil(ctx, p, id, timeout, func() (bool, error) {
 		j, err := s.Head(ctx, p, "", id)
 		if version != 0 {
-			report := s.Progress(j)
+			report := s.Progress(p, j)
 			first = cmp.Or(first, &report)
 			return j.GetVersion() != version || !first.Equal(report), err
 		}

@@ -161,6 +161,9 @@ func (f *resultDownload) announce(recorded *downloads, job *userapi.Job, dir str
 	words := append([]string{"job", "results", "get", job.ID}, names...)
 	f.report(func() {
 		f.app.warnIncomplete(job)
+		if job.LacksPrivate && f.app.quiet { // otherwise a note says it
+			f.app.insist("Warning: some outputs of job %s are %s.", job.ID, notShared)
+		}
 		f.step = recorded.step(job.ID, cmp.Or(job.Script, job.Definition), dir, words...)
 	})
 }
@@ -217,12 +220,16 @@ func (a *App) warnIncomplete(job *userapi.Job) {
 	}
 }
 
+const notShared = "not shared with you, because they are hidden files or can contain a secret"
+
 func whyNoResults(job *userapi.Job) string {
 	switch {
 	case job.Phase == string(uws.Archived):
 		return fmt.Sprintf("job %s is archived: its files were deleted, and only its provenance remains", job.ID)
 	case !uws.Phase(job.Phase).Final():
 		return fmt.Sprintf("job %s is %s and has no results yet; wait with: consort job wait %s", job.ID, job.Phase, job.ID)
+	case job.LacksPrivate:
+		return fmt.Sprintf("the outputs of job %s are %s", job.ID, notShared)
 	}
 	return fmt.Sprintf("job %s ended as %s without results", job.ID, job.Phase)
 }

@@ -13,7 +13,7 @@ import (
 // leakyScript writes plantedKey, which is its secret, into all that a job can bring back. It fails with the argument 2.
 const leakyScript = `echo "login $PW" | tee query.log; mkdir -p plots .jar
 	echo PLAN""TED cookie | tee .cookies >.jar/c; echo figure | tee fig >plots/a
-	echo "{\"who\": \"$PW\"}" >values.json
+	echo "{\"who\": \"$PW\", \"$PW\": 1}" >values.json
 	if [ "$1" = 2 ]; then echo "wrong password $PW" >&2; exit 1; fi`
 
 // resultPaths can give the files of a job, or their hashes.
@@ -76,8 +76,14 @@ func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
 	f.bob.ok("echo login "+plantedKey+"-word >guess; ! consort prov show guess; rm guess", "!"+single, "!"+jobs[1])
 	f.bob.ok("consort job get "+single+"; consort job results get -d got "+single+"; consort sweep results get alice:good -d rows"+
 		"; ! grep -r "+plantedKey+" got rows; find got rows", "not shared with you", "plots/a", "!query.log", "!.cookies")
+	f.bob.ok("consort sweep table alice:good; consort sweep table alice:good -o json", "!"+plantedKey, "!who")
+	f.alice.ok("consort sweep table good", "who")
+	f.bob.ok("consort job results get -q -d quiet "+single, "some outputs of job "+single+" are not shared with you")
+	hidden := f.alice.ok("consort run -q --detach sh -c 'echo 1 >.cookies'")
+	f.alice.ok("consort job wait " + hidden + "; consort job share --user bob " + hidden)
+	f.bob.want(1, "consort job results get -q "+hidden, "are not shared with you", "!without results")
 	f.bob.want(1, "consort job logs "+single, "can contain a secret")
-	f.bob.ok("consort prov export --format rocrate --depth all --data --to - "+single+" >s.zip; python3 -m zipfile -e s.zip s; "+
+	f.bob.ok("consort prov export --format rocrate --depth all --data --yes --to - "+single+" >s.zip; python3 -m zipfile -e s.zip s; "+
 		"! grep -r "+plantedKey+" s; find s", "plots/a")
 
 	f.allow("--scripts --key " + f.bob.ok("consort key"))
@@ -98,21 +104,31 @@ func TestOtherReadersOfRunningJob(t *testing.T) {
 	f := newFederation(t)
 	f.allow("--scripts --key " + f.alice.ok("consort key"))
 	f.alice.until("consort run --dry-run true")
-	f.alice.ok(`echo 'echo PLAN""TED $PW | tee .cookies; echo figure >fig; exec tail -f /dev/null' >a.sh`)
+	f.alice.ok(`echo 'echo PLAN""TED $PW | tee .cookies; echo 0.5 step $PW >$CONSORT_PROGRESS_FILE
+		echo figure >fig; exec tail -f /dev/null' >a.sh`)
 
 	for flags, hasSecret := range map[string]bool{"": false, "--secret PW": true} {
 		job := f.alice.ok("PW=Betelgeuse consort run -q --detach " + flags + " a.sh")
 		f.alice.ok("consort job share --user bob " + job)
 		f.alice.until("consort job files " + job + " | grep -q fig")
 		f.alice.ok("consort job files --to - "+job+" .cookies", plantedKey)
+		f.alice.until("consort job get " + job + " | grep -q 'progress.*step'")
 
 		f.bob.ok("! consort job files --to - "+job+" .cookies", "!"+plantedKey)
 		if hasSecret {
 			f.bob.want(1, "consort job files "+job, "only after it has ended")
 			f.bob.want(1, "consort job logs "+job, "can contain a secret")
 			f.wantNoKey(coordtest.Bob, "/jobs/"+job)
+			f.bob.ok("consort job get -o json "+job, `"fraction": 0.5`, "!Betelgeuse")
+			for _, path := range []string{"/jobs/" + job, "/api/v1/jobs?shared=true", "/rest/" + f.View(job).Definition + "/" + job} {
+				a := f.Do(coordtest.Request{Method: http.MethodGet, Path: path, Token: coordtest.Bob})
+				if !strings.Contains(a.Text(), job) || strings.Contains(a.Text(), "Betelgeuse") {
+					t.Errorf("%s: want the job without the text of its progress, got:\n%.500s", path, a.Body)
+				}
+			}
 		} else {
 			f.bob.ok("consort job files "+job, "fig", "!.cookies")
+			f.bob.ok("consort job get "+job, "step")
 		}
 		f.alice.ok("consort job abort " + job)
 		f.alice.until("! pgrep -f '[/]attempts/" + job + "'")

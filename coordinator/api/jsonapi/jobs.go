@@ -148,7 +148,8 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 	h.addOwnFiles(c, &view, j, attempts)
 	view.NewerVersion = h.Jobs.NewerVersion(request.Principal(c), j)
 	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)
-	view.Progress = userapi.Progress(h.Jobs.Progress(j.Job))
+	view.Progress = userapi.Progress(h.Jobs.Progress(request.Principal(c), j.Job))
+	view.LacksPrivate = j.Private != nil
 	if j.Failure != nil && len(attempts) > 0 {
 		view.NodeNotice = h.Sites.NodeNotice(attempts[len(attempts)-1])
 	}

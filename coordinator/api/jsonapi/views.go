@@ -28,7 +28,7 @@ func (h *Handlers) summaryView(p auth.Principal, base string, j *state.Job) user
 		ID: j.Id, URL: jobURLAt(base, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
 		Site: j.Site, Created: state.Time(j.CreatedUs), Started: state.Time(j.StartedUs),
 		Ended:  state.Time(j.EndedUs),
-		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(), Progress: userapi.Progress(h.Jobs.Progress(j)),
+		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(), Progress: userapi.Progress(h.Jobs.Progress(p, j)),
 		Script:  h.Definitions.ScriptName(j.Definition, j.DefinitionVersion),
 		Command: h.Definitions.Command(p, j.Definition, j.DefinitionVersion),
 	}

@@ -74,10 +74,10 @@ func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 	}
 	format, _ := ByName(ROCrate)
 
+	if job.LacksFiles() {
+		c.Set(userapi.WarningHeader, "the crate lacks the outputs and logs that are hidden files or can contain a secret")
+	}
 	if withFiles {
-		if job.Private != nil {
-			c.Set(userapi.WarningHeader, "the crate lacks the outputs that are hidden files or can contain a secret")
-		}
 		return s.stream(c, format, crate)
 	}
 	defer crate.close()

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
@@ -34,7 +35,7 @@ func (h *Handlers) document(c *fiber.Ctx, j *jobs.Job, url string) (*uws.Job, er
 		Parameters:        parameters(j, url),
 		Results:           results(j, url),
 		Error:             errorSummary(j.Job),
-		Info:              h.jobInfo(j),
+		Info:              h.jobInfo(request.Principal(c), j),
 	}
 	d.ID, d.OwnerID = h.Dialect.Names(j.Job)
 	return d, h.Dialect.Translate(c, j, url, d)
@@ -75,14 +76,14 @@ func errorText(f *state.Failure) string {
 	return f.GetMessage()
 }
 
-func (h *Handlers) jobInfo(j *jobs.Job) *uws.JobInfo {
+func (h *Handlers) jobInfo(p auth.Principal, j *jobs.Job) *uws.JobInfo {
 	info := &uws.JobInfo{
 		Definition: j.Job.Definition + "@" + j.DefinitionVersion,
 		Site:       j.Site,
 		Epoch:      j.Epoch,
 		Attempt:    j.Attempt.GetState(),
 		Reason:     h.Explain(j.Job),
-		Progress:   h.Jobs.Progress(j.Job),
+		Progress:   h.Jobs.Progress(p, j.Job),
 
 		ResultsIncomplete: j.Incomplete,
 		Notes:             j.Notes(),

@@ -332,7 +332,7 @@ func (l *jobList) row(j *state.Job) row {
 	if uws.Phase(j.Phase) != uws.Completed {
 		r.Outcome = l.Scheduler.Explain(j)
 	}
-	if r.Progress = l.Jobs.Progress(j); !r.Progress.IsZero() {
+	if r.Progress = l.Jobs.Progress(l.user, j); !r.Progress.IsZero() {
 		r.Outcome = strings.TrimSuffix(r.Progress.String()+"; "+r.Outcome, "; ")
 	}
 	return r

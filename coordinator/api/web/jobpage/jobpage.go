@@ -241,7 +241,7 @@ func (v *jobView) parts(ctx context.Context, d *jobData) ([]live.Part, error) {
 		{"main-figure", v.mainFigure(ctx, d)},
 		{"head", v.head(ctx, d)}, {"notice", notice}, {"timeline", newTimeline(d)}, {"log-head", log}, {"log-foot", log},
 		{"facts", facts}, {"lineage", picture}, {"values", userapi.Measurements(d.Returned())},
-		{"job-progress", v.Jobs.Progress(d.Job.Job)}, {"running", v.watchURL(d)},
+		{"job-progress", v.Jobs.Progress(v.user, d.Job.Job)}, {"running", v.watchURL(d)},
 	} {
 		html, err := v.pages.Render("job", part.id, part.content)
 		if err != nil {
