@@ -58,7 +58,7 @@ func (s *sweepBench) completeStudy(ctx context.Context) (job string, err error) 
 
 func (s *sweepBench) measureRecord(ctx context.Context, job string) error {
 	crate := filepath.Join(s.dir, "study.zip")
-	export := []string{"prov", "export", job, "--format=rocrate", "--depth=all", "--data", "--replace", "--to", crate}
+	export := []string{"prov", "export", job, "--format=rocrate", "--depth=all", "--data", "--yes", "--replace", "--to", crate}
 	err := errors.Join(
 		s.measureFirst(ctx, "prov show", func() error { return s.runClient(ctx, "prov", "show", job) }),
 		s.measureFirst(ctx, "prov export", func() error { return s.runClient(ctx, export...) }))

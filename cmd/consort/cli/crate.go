@@ -27,7 +27,7 @@ You can also name a job or sweep:NAME, which means all its results.
 Other files of your project are left out, and so are their names and checksums. If it is not known whether a job read a
 file, or if an older job signed the names of all files, the command lists those files and asks whether to continue.
 It also reports anything that looks like a secret or a home directory, and includes a suspected secret only if you agree.
-It leaves out, and names, the hidden outputs that you never downloaded, and the outputs that contain a --secret.
+It leaves out, and names, the hidden outputs that no later step has read, and the outputs that contain a --secret.
 
 Files that have expired on the server are taken from the project and from git. Title, authors and licence come from
 CITATION.cff, unless you give them.
@@ -68,7 +68,6 @@ func (a *App) crateCommand() *cobra.Command {
 	flags.StringVar(&c.file, "to", "", "write to this `file` (default FIGURE.crate.zip, or PROJECT.crate.zip for "+
 		"several figures)")
 	flags.BoolVar(&c.replace, "replace", false, "overwrite the file if it exists")
-	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask for a confirmation, except about suspected secrets")
 	return cmd
 }
 
@@ -84,6 +83,7 @@ func (c *crateExport) addFlags(cmd *cobra.Command) {
 	flags.StringArrayVar(&c.inputs, "input", nil, "look in this file or `directory` for files that the crate "+
 		"would otherwise lack, such as expired ones; repeatable")
 	flags.BoolVar(&c.export.AllowSecrets, "allow-secrets", false, "include the files that contain a secret, or seem to")
+	flags.BoolVarP(&c.yes, "yes", "y", false, "do not ask for a confirmation, except about suspected secrets")
 	flags.BoolVar(&c.dryRun, "dry-run", false, "only list the files that the crate would contain")
 	c.citation.add(flags)
 

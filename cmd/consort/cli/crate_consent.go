@@ -16,7 +16,7 @@ import (
 	"consort/cmd/consort/cli/project"
 )
 
-// This file tells an author what a crate would reveal, and asks. "prov export" asks only about secrets.
+// This file tells an author what a crate would reveal, and asks.
 
 // mostListed is the number of lines about one topic, unless the user asks for all with --dry-run.
 const mostListed = 40
@@ -145,17 +145,15 @@ func (a *App) isOwnHome(home string) bool {
 
 // confirm fails unless the author agrees to all that is in doubt.
 func (c *crateExport) confirm(ctx context.Context, review *crate.Review) error {
-	if review == nil { // sayReview has reported why
-		return nil
-	}
-
-	if review.HasSecrets() && !c.export.AllowSecrets && !c.agrees(ctx, "Write the crate with these suspected secrets?") {
+	isChecked := review != nil // otherwise sayReview has reported why
+	if isChecked && review.HasSecrets() && !c.export.AllowSecrets && !c.agrees(ctx, "Write the crate with these suspected secrets?") {
 		return &advice{errors.New("the crate seems to contain secrets, so it was not written"),
 			"Leave a file out with --without PATH. If a script needs the secret, run it again with consort run " +
 				"--secret NAME.\nIf these are not secrets, add --allow-secrets."}
 	}
 
-	if c.isForPaper && c.export.HasDoubts(review) && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
+	hasDoubts := !isChecked || c.export.HasDoubts(review)
+	if hasDoubts && !c.yes && !c.agrees(ctx, "Write the crate as described above?") {
 		text := "Leave files out with --without PATTERN, or confirm with --yes."
 		if len(c.export.Report.Named) > 0 {
 			text += " An older job has signed the names of all its files. To hide those names, run that step again."

@@ -164,8 +164,8 @@ Formats:
 
 With --depth all, or for a sweep, the RO-Crate contains all upstream steps, so that "consort reproduce" can run them again:
 the codes with their lock files, all values, the sweeps' tables, and the sites' signatures. The command first says how
-large the crate will be, and what is left out. It chooses the files as "consort crate" does, but asks only about
-suspected secrets. With --data, a crate of one job lacks the hidden outputs, and the outputs and logs with a secret.`,
+large the crate will be, and what is left out. It chooses the files, and asks for confirmation, as "consort crate"
+does. With --data, a crate of one job lacks the hidden outputs, and the outputs and logs with a secret.`,
 		`  consort prov export j01ke5nz --format ttl
   consort prov export j01ke5nz --format xml --depth all --to lineage.xml
   consort prov export j01ke5nz --format json --model ivoa --descriptions
@@ -268,7 +268,9 @@ func fileNameFor(text, node string) string {
 // writeDocument copies a document from the server to w.
 func (a *App) writeDocument(ctx context.Context, c *userapi.Client, parameters url.Values, w io.Writer) error {
 	complete, warnings, err := c.ProvSAP(ctx, parameters, w)
-	a.warnAll(warnings)
+	for _, warning := range warnings {
+		a.insist("Warning: %s", warning)
+	}
 	if err == nil && !complete {
 		a.notify("Warning: the document is incomplete, because it is larger than the server's limit. Use a smaller --depth.")
 	}

@@ -148,6 +148,7 @@ func secretsNeedConsent(u *user) {
 	u.ok(in+crateOf+"fig --without login.yaml", "(--without): login.yaml, run.log\n") // the log is a copy
 	wantNotInCrate(u, "Betelgeuse42")
 	u.want(1, in+crateOf+"fig --without loign.yaml --allow-secrets", "--without loign.yaml matches no file", "not confirmed")
+	u.want(1, in+askingExport+"fig --without loign.yaml --allow-secrets", "matches no file", "not confirmed")
 	u.ok(in+crateOf+"fig --without login.yaml --without '*.log'", "may not run")
 	wantNotInCrate(u, "Betelgeuse42")
 	u.want(1, in+runCrate, "fig: identical", "read or may have read them (supply them with --input FILE): login.yaml")
@@ -184,10 +185,15 @@ func privatePartsOfRows(u *user) {
 		consort run --name nights --rows rows.csv r.sh {f}`)
 
 	u.want(1, in+crateOf+"sweep:nights", "cannot tell whether", "n1/diary", "not confirmed")
+	u.want(1, in+askingExport+"sweep:nights", "n1/diary", "not confirmed")
+	u.want(1, in+askingExport+"sweep:nights --to - >/dev/null", "n1/diary", "not confirmed")
 	u.ok(in+crateOf+"sweep:nights --without diary --without values.json --yes; "+runCrate, "received: remark", "fig: identical")
 	wantNotInCrate(u, "Sirius", "Procyon", "Antares")
 
 	u.want(1, in+"consort run tar cf all.tar n1; "+crateOf+"all.tar --without diary", `all.tar: an excluded file in "n1/diary"`)
+	u.want(1, in+askingExport+"all.tar --without diary", "all.tar: an excluded file", "not confirmed")
+	u.want(1, in+"consort run sh -c 'head -c 11000000 /dev/zero >zeros; tar cf big.tar n1 zeros; rm zeros'; "+
+		askingExport+"big.tar --without diary --to - >/dev/null", "only when the crate is written to a file", "not confirmed")
 	u.want(1, in+"ADS=Mizar consort run --secret ADS sh -c 'env | grep ^ADS >seen'; "+crateOf+"seen", "the value of the secret ADS")
 }
 
@@ -211,7 +217,10 @@ func filesAsTheAuthorKnowsThem(u *user) {
 	u.ok(in+"mkdir hush; echo Mintaka1 >hush/d; "+crateOf+"sweep:two --without hush --without grid/2", "2 files that the author has excluded")
 	wantNotInCrate(u, "Mintaka")
 	u.want(1, in+"mv grid/1/c hush; rm hush/d; "+crateOf+"sweep:two --without hush --without grid/2", "moved and changed:\n  grid/1/c\n", "not confirmed")
-	u.want(1, in+"mv raw hush; "+crateOf+"out/fig --without hush", "(--without): raw\n", "raw as results/1-stars/1-Vega/o", "!results: raw")
+
+	// The outputs of stars are copies of raw.
+	u.ok(in+"mv raw hush; "+crateOf+"out/fig --without hush", "(--without): raw, run1/Thuban/o, run1/Vega/o\n", "!results: raw")
+	u.want(1, in+crateOf+"out/fig --without hush --with run1/Vega/o", " as results/1-stars/1-Vega/o", "not confirmed")
 
 	in = enter("nested")
 	u.ok(in + `mkdir ~/disk; ln -s ~/disk link; consort run -d runs/hush sh -c 'echo Alhe""na >a; echo Sha""ula >b; echo 1 >c; echo 2 >f'
@@ -238,17 +247,25 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 	u.ok(in + "consort run --with .index plot.sh; rm draft; echo redacted >notes")
 
 	const missing = "changed or deleted (leave out with --without): "
-	u.ok(in+crateOf+"fig", "never downloaded (add with --with): .cache, .cookies\n", missing+"draft, notes\n")
+	u.ok(in+crateOf+"fig", "no later step has read (add with --with): .cache, .cookies\n", missing+"draft, notes\n")
 	wantNotInCrate(u, "Sadr")
 	u.ok(in+runCrate, "fig: identical", ".cookies: not compared", "leaves out this hidden file", "!different")
 
 	u.ok(in+crateOf+"fig --with .cookies --dry-run", "1-get/.cookies", "1-get/.index", "!1-get/.cache", missing+".cookies, ")
-	u.ok(in+export+"fig --dry-run", "!1-get/.cookies", "never downloaded")
+	u.ok(in+export+"fig --dry-run", "!1-get/.cookies", "no later step has read")
+
+	in = enter("downloaded")
+	u.ok(in + "job=$(" + submitStep + `sh -c 'mkdir plots; echo Sad""r | tee .cookies >plots/.h; echo drawn >fig')
+		consort job wait $job; consort job results get $job -d res; test -f res/files/.cookies`)
+	for _, command := range []string{crateOf, askingExport} {
+		u.ok(in+command+"res/files/fig", "(add with --with): res/files/.cookies, res/files/plots/.h\n")
+		wantNotInCrate(u, "Sadr")
+	}
 
 	in = enter("rows")
 	u.ok(in + `consort run --name jar --each n=1,2 sh -c 'echo Sad""r$RANDOM$RANDOM >.cookies; echo $0 >r' {n}
 		consort run sh -c 'for d; do cat $d/r; done >fig' sh sweep:jar/files`)
-	u.ok(in+crateOf+"fig", "never downloaded (add with --with): jar/1/.cookies, jar/2/.cookies\n")
+	u.ok(in+crateOf+"fig", "no later step has read (add with --with): jar/1/.cookies, jar/2/.cookies\n")
 	wantNotInCrate(u, "Sadr")
 	u.ok(in+runCrate, "fig: identical")
 
@@ -287,6 +304,10 @@ func TestCrateOfOutputsWithSecrets(t *testing.T) {
 		u.ok(in+"consort prov export fig --format rocrate --replace --to ~/s.crate.zip "+flags, says)
 		wantNotInCrate(u, "qZxaaLmNwPbT")
 	}
+
+	u.ok(in+`job=$(PW=qZxaaLmNwPbT `+submitStep+`--secret PW sh -c 'echo $PW >&2; exit 1'); ! consort job wait $job
+		consort prov export -q $job --format rocrate --data --replace --to ~/s.crate.zip`, "the crate lacks")
+	wantNotInCrate(u, "qZxaaLmNwPbT")
 
 	// The file must not come back as the input of a later step.
 	u.ok(in+"consort run sh -c 'wc -l <query.log >count'; "+crateOf+"count", "may not run without them: query.log",

@@ -13,7 +13,10 @@ import (
 	"consort/shared/testenv"
 )
 
-const export = "consort prov export --format rocrate --depth all --data --replace --to ~/s.crate.zip "
+const (
+	askingExport = "consort prov export --format rocrate --depth all --data --replace --to ~/s.crate.zip "
+	export       = askingExport + "--yes "
+)
 
 func testdata(name string) string {
 	return testenv.DependOn(testenv.RepositoryPath("cmd/consort/scripttest/testdata/" + name))

@@ -110,7 +110,7 @@ const listInstallations = "ls ~/scratch/*/packages/*/*.json"
 
 func (w *scriptWork) usePackages() {
 	w.sh(runSquare + "--each n=2 square.sh {n}")
-	w.sh("consort prov export sweep:square --format rocrate --depth all --data --to ~/square.crate.zip")
+	w.sh("echo y | consort prov export sweep:square --format rocrate --depth all --data --to ~/square.crate.zip")
 	w.squared = w.wantRow("square", "2", uws.Completed)
 }
 

@@ -146,7 +146,7 @@ const reproduceAtRome = "consort reproduce --yes --site rome -d ~/reproduced ~/c
 
 func (c *trustedCrate) store(w *scriptWork) []string {
 	c.original = w.jobOf(runAtRome + "-o json count.sh")
-	w.sh("consort prov export count.out --format rocrate --depth all --data --to ~/count.crate.zip")
+	w.sh("echo y | consort prov export count.out --format rocrate --depth all --data --to ~/count.crate.zip")
 	w.sh(reproduceAtRome)
 
 	c.reproduced = w.newestJob()

@@ -24,7 +24,7 @@ const (
 	unread        = "of the project that no job has read (add with --with)"
 	unreadOnNode  = "of the project " + prov.NotReadOnNode + " (add with --with)" // only as a wording for unread
 	withheld      = "that the author has excluded (--without)"
-	hidden        = "with a hidden name that the author never downloaded (add with --with)"
+	hidden        = "with a hidden name that no later step has read (add with --with)"
 	withSecret    = "with the value of a secret (add with --allow-secrets)"
 	namedWithKeys = "whose names contain keys from URLs"
 )

@@ -182,9 +182,8 @@ func (e *Export) describeResult(en *entry, j *userapi.JobRecord, isLarge bool) {
 		en.hasValues = en.hasValues && o != nil && o.Values
 	}
 
-	isUnseen := filelist.IsHiddenOutput(written) && en.paths == nil
 	switch {
-	case isUnseen && !en.isSubject && !e.isPassedOn[en.SHA256]:
+	case filelist.IsHiddenOutput(written) && !en.isSubject && !e.isPassedOn[en.SHA256]:
 		en.unlessAdded = hidden
 	case isPrinted && !en.isSubject && !e.isPassedOn[en.SHA256]: // it is often a log
 		en.unlessAdded = printed

@@ -19,7 +19,7 @@ import (
 type ProjectReport struct {
 	Unread     []string `json:"unread,omitempty"`     // left out, because no job has read them
 	Withheld   []string `json:"withheld,omitempty"`   // left out by --without
-	Hidden     []string `json:"hidden,omitempty"`     // outputs that are left out, because they were never downloaded
+	Hidden     []string `json:"hidden,omitempty"`     // outputs that are left out, because no later step has read them
 	WithSecret []string `json:"withSecret,omitempty"` // left out, because a site has found a secret in them
 	Missing    []string `json:"missing,omitempty"`    // outputs in the crate that the project does not have
 	Unknown    []string `json:"unknownUse,omitempty"` // in the crate, because a job may have read them

@@ -21,6 +21,8 @@ import (
 
 // Review is what an export finds when it reads its own crate.
 type Review struct {
+	isPartial bool // a preview has skipped files, which can be archives
+
 	Leaks     []Leak   `json:"findings,omitempty"`
 	Obstacles []string `json:"obstacles,omitempty"` // why steps cannot run, at any site
 }
@@ -49,7 +51,7 @@ func (e *Export) HasDoubts(review *Review) bool {
 	r := &e.Report
 	doubts := slices.Concat(r.UnknownToShow, r.UnknownSteps, r.Named, r.Unmatched, r.OwnPackages, r.Copies, r.Staying, r.Repositories)
 	mayBeExcluded := func(leak Leak) bool { return !leak.IsSecret && !leak.IsHome() && e.Without != nil }
-	return len(doubts) > 0 || slices.ContainsFunc(review.Leaks, mayBeExcluded)
+	return len(doubts) > 0 || review.isPartial && e.Without != nil || slices.ContainsFunc(review.Leaks, mayBeExcluded)
 }
 
 // Review opens the crate that Write has written into a file, as a reader would.
@@ -89,7 +91,11 @@ func (e *Export) Preview(ctx context.Context) (*Review, error) {
 	sayNames(e.Warnf, "Remote files, files over "+config.Size(mostOfFile).Decimal()+", and everything beyond "+
 		"the first "+config.Size(mostInAll).Decimal()+" are searched for secrets only when the crate is "+
 		"written to a file", names.sorted())
-	return e.review(ctx, crate.Name(), skipped)
+	found, err := e.review(ctx, crate.Name(), skipped)
+	if found != nil {
+		found.isPartial = len(names) > 0
+	}
+	return found, err
 }
 
 // isSearched is false for the packages of channels, which are public already.
