@@ -57,6 +57,8 @@ type Project struct {
 	// WithheldFrom returns a test for the files that would not be uploaded, and that the package in a folder must
 	// therefore lack. All paths are absolute. The test holds for a folder without other files. May be nil.
 	WithheldFrom func(ctx context.Context, dir string) (func(file string) bool, error)
+	// CheckFolder may refuse to install the package in a folder from a wheel or source archive. May be nil.
+	CheckFolder func(ctx context.Context, dir string) error
 	// HashImage lets the caller remember the hash of a SIF file. It may be nil.
 	HashImage func(path string) (sha256 string, size int64, err error)
 

@@ -43,11 +43,18 @@ func (p *Project) areSourcesLocked(ctx context.Context) (bool, error) {
 			continue
 		}
 		isOfSweep := p.Earlier != nil && lock == p.Earlier.Definition.Lock
-		isOfState := func(l packages.Package) bool {
-			isStored := isOfSweep && (l.Source == state.whole || l.Source != "" && exists(p.sameNote(l, state.whole)))
-			return l.Source == state.sent || isStored || l.Source != "" && exists(p.sameNote(l, state.sent))
+		isLocked := func(state string) bool {
+			return err == nil && slices.ContainsFunc(lock.All(), func(l packages.Package) bool {
+				return l.Source == state || l.Source != "" && exists(p.sameNote(l, state))
+			})
 		}
-		if err == nil && slices.ContainsFunc(lock.All(), isOfState) {
+		if isOfSweep && isLocked(state.whole) {
+			continue
+		}
+		if err := p.checkFolder(ctx, r); err != nil {
+			return false, err
+		}
+		if isLocked(state.sent) {
 			continue
 		}
 		pkg, err := p.wheelOf(ctx, &lock.Environments[0], r) // a changed file need not be in the wheel
@@ -94,6 +101,20 @@ func (p *Project) fingerprint(ctx context.Context, r wanted.Requirement) (state 
 	state.sent = packages.Fingerprint(sums)
 	return state, err
 }
+
+func (p *Project) checkFolder(ctx context.Context, r wanted.Requirement) error {
+	if p.CheckFolder == nil || !r.IsLocal() {
+		return nil
+	}
+	dir := p.realPath(r.Source)
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil
+	}
+	return p.CheckFolder(ctx, dir)
+}
+
+// IsVersionFile reports whether a module has a name under which builds write the package's version.
+func IsVersionFile(p string) bool { return versionFile.MatchString(p) }
 
 // hashTree follows links, as a build does.
 func hashTree(root, name string, parents []fs.FileInfo, sums map[string]string) error {
@@ -154,6 +175,9 @@ func (p *Project) wheelOf(
 	state, err := p.fingerprint(ctx, r)
 	if err != nil {
 		return pkg, fmt.Errorf("%w; give a directory or wheel on this machine, or the package's name in an index", err)
+	}
+	if err := p.checkFolder(ctx, r); err != nil {
+		return pkg, err
 	}
 	for _, old := range p.locked(e.Platform) {
 		if old.Source == state.sent && !hasVariable(r.Source) && p.has(old.SHA256) {

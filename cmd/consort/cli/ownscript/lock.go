@@ -3,6 +3,8 @@ package ownscript
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,6 +42,9 @@ func (s *Script) follow(ctx context.Context, p plan, update *solve.Update) (*sol
 	}
 	if own.Bundle.Definition.Packages != nil {
 		err = s.lock(ctx, p, own, update)
+	}
+	if undecided, is := errors.AsType[undecidedFiles](err); is { // another list would hide the problem
+		return nil, undecided
 	}
 	if err != nil && p.File != "" {
 		return nil, &listError{file: p.File, cause: err}
@@ -116,6 +121,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 
 		Installed:    lists.ActivePrefix(),
 		WithheldFrom: s.files.WithheldFromPackage,
+		CheckFolder:  s.checkPackage,
 		IsEarlierOwn: s.IsEarlierOwn,
 		IsEditable:   s.hasSources,
 	}
@@ -165,6 +171,27 @@ func (s *Script) hasSources(dir string) bool {
 	return slices.ContainsFunc(project.PackageManifests, func(name string) bool {
 		return s.files.Has(s.Origin.Shown(filepath.Join(dir, name)))
 	})
+}
+
+// undecidedFiles are paths without which a package could silently behave differently.
+type undecidedFiles []string
+
+func (paths undecidedFiles) Error() string {
+	return fmt.Sprintf("your package would be built without these files, because git ignores them or does not track "+
+		"them: %s\nAdd each one with --with PATH, or build the package without it with --without PATH.", project.Some(paths))
+}
+
+// checkPackage refuses a package that would lack code, because an import can be optional.
+func (s *Script) checkPackage(ctx context.Context, dir string) error {
+	paths, err := s.files.CodeMissingFromPackage(ctx, dir)
+	if err != nil {
+		return err
+	}
+	paths = slices.DeleteFunc(paths, solve.IsVersionFile)
+	if len(paths) > 0 {
+		return undecidedFiles(paths)
+	}
+	return nil
 }
 
 // lock writes the definition a second time, because only the lock shows where the project's own packages are.

@@ -202,7 +202,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	if err := s.checkParts(); err != nil {
 		return nil, err
 	}
-	s.report()
+	s.report(ctx)
 	return s, nil
 }
 
@@ -244,12 +244,28 @@ func (s *Script) Addable() []string {
 	return slices.DeleteFunc(s.files.Addable(s.Origin.IsDependencyList), isUsedList)
 }
 
-func (s *Script) report() {
-	maps.Copy(s.notes, s.files.Notes(s.Origin.IsDependencyList))
+// filesForMessages also knows the local packages of the preferred dependency list.
+func (s *Script) filesForMessages(ctx context.Context) *selection.List {
+	files := s.files
+	d := &s.dependencies
+	if len(d.plans) == 0 || d.plans[0].File == "" {
+		return files
+	}
+	for _, p := range d.project.References(d.plans[0].File) {
+		if s.exists(p) && !s.isFile(p) {
+			files = files.ForMessages(ctx, s.local(s.relative(p)))
+		}
+	}
+	return files
+}
+
+func (s *Script) report(ctx context.Context) {
+	files := s.filesForMessages(ctx)
+	maps.Copy(s.notes, files.Notes(s.Origin.IsDependencyList))
 	s.warnOfMentions()
 	s.hushFarFiles()
 	s.SayAll(s.notes)
-	for _, pattern := range s.files.IdlePatterns() {
+	for _, pattern := range files.IdlePatterns() {
 		if !slices.Contains(s.ProjectWithout, pattern) {
 			s.Notef("Warning: --without %s matches no file.", shellword.Quote(pattern))
 		}

@@ -18,9 +18,11 @@ func Git(ctx context.Context, dir string, words ...string) *exec.Cmd {
 }
 
 // ListIgnored returns what git ignores in a directory. The path of a directory ends with "/".
-func ListIgnored(ctx context.Context, dir string, options ...string) ([]string, error) {
-	return ListFiles(ctx, dir, options, "--others", "--ignored", "--exclude-standard", "--directory")
+func ListIgnored(ctx context.Context, dir string) ([]string, error) {
+	return ListFiles(ctx, dir, nil, ignoredFiles...)
 }
+
+var ignoredFiles = []string{"--others", "--ignored", "--exclude-standard", "--directory"}
 
 // ListFiles runs "git OPTIONS ls-files WHICH" in a directory.
 func ListFiles(ctx context.Context, dir string, options []string, which ...string) ([]string, error) {
@@ -48,6 +50,10 @@ func SplitAtNUL(out []byte) []string {
 
 // ListWithoutRepository is ListIgnored by only the .gitignore files in a directory.
 func ListWithoutRepository(ctx context.Context, dir string) ([]string, error) {
+	return listWithoutRepository(ctx, dir, ignoredFiles...)
+}
+
+func listWithoutRepository(ctx context.Context, dir string, which ...string) ([]string, error) {
 	empty, err := os.MkdirTemp("", "consort-git-")
 	if err != nil {
 		return nil, err
@@ -56,7 +62,24 @@ func ListWithoutRepository(ctx context.Context, dir string) ([]string, error) {
 	if err := exec.CommandContext(ctx, "git", "--git-dir", empty, "init", "--quiet", "--template=").Run(); err != nil {
 		return nil, err
 	}
-	return ListIgnored(ctx, dir, "--git-dir", empty, "--work-tree", ".")
+	return ListFiles(ctx, dir, []string{"--git-dir", empty, "--work-tree", "."}, which...)
+}
+
+var escapePattern = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace
+
+// ListIgnoredInside returns what git would ignore in a directory below top, if it did not ignore that directory or one
+// above it. top is the top of a repository, or has a .gitignore. The paths begin with dir.
+func ListIgnoredInside(ctx context.Context, top, dir string) ([]string, error) {
+	which := slices.Clone(ignoredFiles)
+	for above := range WithFolders(dir) {
+		which = append(which, "--exclude=!/"+escapePattern(above)+"/") // it overrides all files of patterns
+	}
+	which = append(which, "--", ":(literal)"+dir)
+
+	if RepositoryOf(top) == "" {
+		return listWithoutRepository(ctx, top, which...)
+	}
+	return ListFiles(ctx, top, nil, which...)
 }
 
 // IsIgnored asks git about one path, so it does not depend on which directories are uploaded.

@@ -3,11 +3,16 @@ package selection
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"maps"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/project"
+	"consort/shared/filelist"
 )
 
 // privateReasons keep a file also out of a package. Other reasons, such as the size, concern only the job's directory.
@@ -22,8 +27,8 @@ var settingsOfBuilds = []string{"pyproject.toml", "uv.toml"}
 // A dependency list can name a directory that the job does not receive. Its files are chosen as if it were the working
 // directory.
 func (l *List) WithheldFromPackage(ctx context.Context, local string) (func(file string) bool, error) {
-	own := newWalk(ctx, Request{Dir: project.Dir{Here: local}, Results: local, Own: l.Own, Secret: l.Secret})
-	if err := own.addByDefault("."); err != nil {
+	own, err := l.walkPackage(ctx, local)
+	if err != nil {
 		return nil, err
 	}
 	if own.Doubt != "" && !l.IsConfirmed {
@@ -31,7 +36,7 @@ func (l *List) WithheldFromPackage(ctx context.Context, local string) (func(file
 	}
 
 	dir := l.Shown(local)
-	without := slices.DeleteFunc(slices.Clone(l.Without), func(pattern string) bool { return l.Excludes([]string{pattern}, dir) })
+	without := l.withoutInside(dir)
 	reasons := privateReasons
 	if slices.ContainsFunc(project.PackageManifests, func(name string) bool { return l.Has(l.Shown(filepath.Join(local, name))) }) {
 		reasons = append([]Reason{Untracked}, reasons...)
@@ -55,6 +60,113 @@ func (l *List) WithheldFromPackage(ctx context.Context, local string) (func(file
 		}
 		return inPackage != "." && !isOwn[inPackage]
 	}, nil
+}
+
+func (l *List) walkPackage(ctx context.Context, local string) (*walk, error) {
+	own := newWalk(ctx, Request{Dir: project.Dir{Here: local}, Results: local, Own: l.Own, Secret: l.Secret})
+	l.addOuterPatterns(own)
+	return own, own.addByDefault(".")
+}
+
+// withoutInside returns the patterns of --without that do not exclude the whole directory of a package.
+func (l *List) withoutInside(dir string) []string {
+	return slices.DeleteFunc(slices.Clone(l.Without), func(pattern string) bool { return l.Excludes([]string{pattern}, dir) })
+}
+
+// addOuterPatterns applies the project's ignore patterns inside a package, even if git ignores its whole directory.
+func (l *List) addOuterPatterns(own *walk) {
+	top := project.RepositoryOf(own.Here)
+	if top == "" && l.Exists(".gitignore") {
+		top = l.Here
+	}
+	dir, err := filepath.Rel(top, own.Here)
+	if top == "" || err != nil || dir == "." || !filepath.IsLocal(dir) {
+		return
+	}
+
+	dir = filepath.ToSlash(dir)
+	listed, err := project.ListIgnoredInside(own.ctx, top, dir)
+	var inside []string
+	for _, p := range listed {
+		if below, isInside := strings.CutPrefix(p, dir+"/"); isInside && below != "" {
+			inside = append(inside, below)
+		}
+	}
+	own.addIgnored(".", inside, err)
+}
+
+// ForMessages returns the list for Notes and IdlePatterns if a package is built from a directory. If that directory is
+// inside an ignored one, the selection has not seen its files.
+func (l *List) ForMessages(ctx context.Context, local string) *List {
+	dir := l.Shown(local)
+	next := l.clone()
+	isInIgnored := false
+	for above := range project.WithFolders(dir) {
+		if why := l.leftOut[above]; why == Ignored || why == ExceptPackages {
+			next.leftOut[above] = ExceptPackages
+			isInIgnored = true
+		}
+	}
+	if !isInIgnored {
+		return l
+	}
+	own, err := l.walkPackage(ctx, local)
+	if err != nil { // the build reports it
+		return l
+	}
+
+	without := l.withoutInside(dir)
+	for _, inPackage := range slices.AppendSeq(slices.Collect(maps.Keys(own.sent)), maps.Keys(own.skipped)) {
+		switch p := l.Shown(own.Local(inPackage)); {
+		case l.Excludes(without, p):
+			next.leftOut[p] = Excluded
+		case own.skipped[inPackage] == Ignored && !l.Has(p):
+			next.leftOut[p] = Ignored
+		}
+	}
+	return next
+}
+
+// CodeMissingFromPackage returns the manifests and modules that the build of the package in a directory does not see,
+// although --without does not match them.
+func (l *List) CodeMissingFromPackage(ctx context.Context, local string) (paths []string, _ error) {
+	isWithheld, err := l.WithheldFromPackage(ctx, local)
+	if err != nil {
+		return nil, err
+	}
+	without := l.withoutInside(l.Shown(local))
+	own := project.Dir{Here: local}
+
+	err = fs.WalkDir(os.DirFS(local), ".", func(p string, e fs.DirEntry, err error) error {
+		if err != nil || p == "." || !isWithheld(own.Local(p)) {
+			return err
+		}
+		shown := l.Shown(own.Local(p))
+		if isCode(own, p) && !filelist.IsHidden(p) && !l.Excludes(without, shown) {
+			paths = append(paths, shown)
+		}
+		if e.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	})
+	return paths, err
+}
+
+// isCode reports whether a path is a manifest, or a module or subpackage inside an importable package.
+func isCode(d project.Dir, p string) bool {
+	if slices.Contains(project.PackageManifests, p) {
+		return true
+	}
+	if path.Ext(p) != ".py" && !d.IsFile(p+"/__init__.py") {
+		return false
+	}
+	for dir := range project.WithFolders(path.Dir(p)) {
+		if dir == "src" || d.IsFile(dir+"/__init__.py") {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *List) filesAndParents() map[string]bool {

@@ -43,6 +43,7 @@ const (
 	Changing
 
 	Ignored
+	ExceptPackages // ignored, but packages are built from it; see ForMessages
 	Untracked
 	Hidden
 	BadName
@@ -100,6 +101,9 @@ var topics = map[Reason]news.Topic{
 	Home:       news.Detail(because + "a job's home directory can contain credentials" + addIt),
 	Snapshots:  news.Detail(because + "it holds snapshots of a running job" + addIt),
 	OfCommand:  news.Detail(because + "consort run itself reads or writes it; if the job needs it too, add it with --with"),
+
+	ExceptPackages: news.Aside("Git ignores these directories, so only the packages of your dependency list are " +
+		"uploaded from them"),
 
 	Environment: news.Detail(because + "it is a local conda or virtual environment"),
 	BadName:     {Text: because + "its name is not UTF-8, has control characters or is too long"},

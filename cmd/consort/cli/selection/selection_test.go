@@ -269,7 +269,7 @@ func TestPackagesLackWhatIsNotUploaded(t *testing.T) {
 		{"../work", false, "../README.md pkg/a.py pkg/new.py pkg/wanted.py setup.py"},
 		{"../lib", false, "../README.md pkg/a.py setup.py"},
 		{"../lib", true, "pkg/a.py pkg/new.py setup.py"},
-		{"../vendor/lib", false, "pkg/a.py pkg/new.py pkg/wanted.py setup.py"},
+		{"../vendor/lib", false, "pkg/a.py pkg/new.py setup.py"},
 	} {
 		r := newProject(t, inRepository(fill)+"touch {work,lib,vendor/lib}/pkg/new.py reply.txt")
 		r.Without, r.OnlyNamed = []string{"draft.py"}, c.onlyNamed
@@ -284,6 +284,31 @@ func TestPackagesLackWhatIsNotUploaded(t *testing.T) {
 		got := slices.DeleteFunc(all, func(p string) bool { return isWithheld(dir.Local(p)) })
 		if strings.Join(got, " ") != c.want || isWithheld(dir.Local("pkg")) {
 			t.Errorf("%+v: the build sees %q, and the directory pkg: %t", c, got, !isWithheld(dir.Local("pkg")))
+		}
+	}
+}
+
+func TestCodeMissingFromPackage(t *testing.T) {
+	const fill = `mkdir -p work/vendor/lib/{pkg/sub,scripts,build/pkg}
+		touch work/vendor/lib/{setup.py,scripts/local.py,build/pkg/__init__.py}
+		touch work/vendor/lib/pkg/{__init__.py,local.py,local.txt,draft.py,sub/__init__.py}
+		`
+	const prefix = "vendor/lib/"
+	for patterns, want := range map[string]string{
+		"vendor/ build/":                   "",
+		"vendor/ build/ local.* draft.py":  "pkg/local.py",
+		"vendor/* build/ local.py":         "pkg/local.py",
+		"/vendor /vendor/lib/pkg/sub /pkg": "pkg/sub",
+		"vendor/**":                        "setup.py",
+	} {
+		script := fill + "echo '" + patterns + "' | tr ' ' '\\n' >work/.gitignore; "
+		for _, setup := range []string{"cd ..; " + script, inRepository(script + "true")} {
+			r := newProject(t, setup)
+			r.Without = []string{"draft.py"}
+			paths, err := mustSelect(t, r).CodeMissingFromPackage(t.Context(), r.Local(prefix))
+			if got := strings.ReplaceAll(strings.Join(paths, " "), prefix, ""); got != want || err != nil {
+				t.Errorf("after %s: got %q and the error %v, want %q", setup, got, err, want)
+			}
 		}
 	}
 }

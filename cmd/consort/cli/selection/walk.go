@@ -266,6 +266,11 @@ func (w *walk) askGit(dir string) {
 	} else if w.Exists(path.Join(dir, ".gitignore")) {
 		listed, err = project.ListWithoutRepository(w.ctx, local)
 	}
+	w.addIgnored(dir, listed, err)
+}
+
+// addIgnored takes an answer of git about a folder.
+func (w *walk) addIgnored(dir string, listed []string, err error) {
 	if err != nil {
 		w.Doubt = fmt.Sprintf("git could not list the files that it ignores (%v)", err)
 	}
