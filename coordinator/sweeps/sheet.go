@@ -32,7 +32,7 @@ type Sheet struct {
 	failures      func() []failure
 	secondsPerRow func() float64
 	valuesNote    func() string
-	shownReturned func() *returnedColumns // what the reader may know
+	sharedColumns func() *returnedColumns // nil if the reader also gets private values
 
 	// Doubts says why completed rows may be wrong: their inputs are out of date, or their version has a notice.
 	// Open sets it.
@@ -55,6 +55,8 @@ type Row struct {
 	Values      []*command.Value
 	Results     []*command.Output // only if it has completed
 	Expired     bool              // the files of its job are deleted
+
+	lacksPrivate bool // its reader does not get all results
 
 	definition *definition.Definition // of its job
 	node       string                 // on which it has failed
@@ -114,7 +116,6 @@ func (s *Sheet) refreshed(v *state.View, o *outline, codes *definitions.Service)
 	next.countVersions()
 	next.failures, next.secondsPerRow = sync.OnceValue(next.groupFailures), sync.OnceValue(next.measurePace)
 	next.valuesNote = sync.OnceValue(next.describeValueNotes)
-	next.shownReturned = func() *returnedColumns { return &next.returned }
 	return next, next.readDestruction(v)
 }
 

@@ -1,10 +1,12 @@
 package sweeps
 
 import (
+	"slices"
 	"strings"
 	"sync"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/study"
 )
@@ -25,9 +27,17 @@ func (s *Service) forReader(p auth.Principal, sheet *Sheet) *Sheet {
 	}
 	veiled.failures, veiled.valuesNote = sync.OnceValue(veiled.groupFailures), sync.OnceValue(veiled.describeValueNotes)
 	if veil.HidesPrivate() {
-		veiled.shownReturned = sync.OnceValue(veiled.sharedReturned)
+		veiled.sharedColumns = sync.OnceValue(veiled.sharedReturned)
 	}
 	return &veiled
+}
+
+// shownReturned returns the columns of the values that the reader may know.
+func (s *Sheet) shownReturned() *returnedColumns {
+	if s.sharedColumns != nil {
+		return s.sharedColumns()
+	}
+	return &s.returned
 }
 
 // sharedReturned returns the columns of the values that are shared, because a name can be private too.
@@ -79,6 +89,7 @@ func (s *Sheet) sharedRow(r *Row) *Row {
 		return &shared
 	}
 	shared.Results, shared.Values, shared.Reason = results.Outputs, results.Values, reason
+	shared.lacksPrivate = !slices.EqualFunc(r.Results, shared.Results, func(a, b *command.Output) bool { return a.Sha256 == b.Sha256 })
 	r.shared.Store(&shared)
 	return &shared
 }

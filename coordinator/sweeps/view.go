@@ -133,6 +133,7 @@ func (s *Sheet) RowView(i int, columns []Column) userapi.SweepRow {
 	view := userapi.SweepRow{
 		Name: s.Name(i), Cells: map[string]string{}, Job: r.Job, Phase: string(r.Phase), Reason: r.Reason,
 		CoreSeconds: r.CoreSeconds, Expired: r.Expired, DefinitionVersion: s.DefinitionOf(i).Version,
+		LacksPrivate: r.lacksPrivate,
 	}
 	for _, c := range columns {
 		switch cell := c.Cell(i); {

@@ -261,6 +261,7 @@ type SweepRow struct {
 	Expired     bool              `json:"expired,omitempty"` // the files of its job are deleted
 
 	DefinitionVersion string `json:"definitionVersion,omitempty"` // with which it runs or ran
+	LacksPrivate      bool   `json:"lacksPrivate,omitempty"`      // as in the job
 }
 
 // SweepRows is one page of GET /api/v1/sweeps/{name}/rows?where=&cursor=&limit=.

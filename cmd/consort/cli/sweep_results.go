@@ -170,6 +170,9 @@ func (a *App) getSweepResults(
 	step := recorded.step(s.ID, cmp.Or(s.Script, s.Definition), f.dir, words...)
 	step.Sweep = s.Name
 
+	if slices.ContainsFunc(rows, func(row userapi.SweepRow) bool { return row.LacksPrivate }) {
+		a.insist("Warning: some outputs of the sweep are %s.", notShared)
+	}
 	planned, lacking := a.planRows(f.dir, rows, results)
 	progress := a.newMeter()
 	for _, row := range planned {
@@ -246,6 +249,8 @@ func rowResults(row userapi.SweepRow, job *userapi.Job, names []string) (found [
 	switch {
 	case row.Expired:
 		return nil, "its files have expired"
+	case len(row.Results) == 0 && row.LacksPrivate:
+		return nil, "not shared with you"
 	case len(row.Results) == 0:
 		return nil, row.Phase
 	case len(names) == 0:

@@ -79,6 +79,7 @@ func TestOtherReadersGetNoPrivateFiles(t *testing.T) {
 	f.bob.ok("consort sweep table alice:good; consort sweep table alice:good -o json", "!"+plantedKey, "!who")
 	f.alice.ok("consort sweep table good", "who")
 	f.bob.ok("consort job results get -q -d quiet "+single, "some outputs of job "+single+" are not shared with you")
+	f.bob.ok("consort sweep results get -q alice:good -d quiet", "some outputs of the sweep are not shared with you")
 	hidden := f.alice.ok("consort run -q --detach sh -c 'echo 1 >.cookies'")
 	f.alice.ok("consort job wait " + hidden + "; consort job share --user bob " + hidden)
 	f.bob.want(1, "consort job results get -q "+hidden, "are not shared with you", "!without results")
