@@ -16,7 +16,8 @@ import (
 )
 
 // privateReasons keep a file also out of a package. Other reasons, such as the size, concern only the job's directory.
-var privateReasons = []Reason{Ignored, Hidden, Secret, PrivateModule}
+// What git ignores is decided inside the package, because git may ignore all of it.
+var privateReasons = []Reason{Hidden, Secret, PrivateModule}
 
 // settingsOfBuilds are the files that a build reads in the directories above its package.
 var settingsOfBuilds = []string{"pyproject.toml", "uv.toml"}
@@ -100,7 +101,9 @@ func (l *List) addOuterPatterns(own *walk) {
 func (l *List) ForMessages(ctx context.Context, local string) *List {
 	dir := l.Shown(local)
 	next := l.clone()
-	isInIgnored := false
+	isInIgnored := slices.ContainsFunc(project.PackageManifests, func(name string) bool {
+		return l.leftOut[path.Join(dir, name)] == Ignored // if --with names another file of the package
+	})
 	for above := range project.WithFolders(dir) {
 		if why := l.leftOut[above]; why == Ignored || why == ExceptPackages {
 			next.leftOut[above] = ExceptPackages
@@ -122,6 +125,8 @@ func (l *List) ForMessages(ctx context.Context, local string) *List {
 			next.leftOut[p] = Excluded
 		case own.skipped[inPackage] == Ignored && !l.Has(p):
 			next.leftOut[p] = Ignored
+		case l.leftOut[p] == Ignored: // the package has it
+			delete(next.leftOut, p)
 		}
 	}
 	return next

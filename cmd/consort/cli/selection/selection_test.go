@@ -2,6 +2,7 @@ package selection
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"os/exec"
 	"slices"
@@ -310,5 +311,19 @@ func TestCodeMissingFromPackage(t *testing.T) {
 				t.Errorf("after %s: got %q and the error %v, want %q", setup, got, err, want)
 			}
 		}
+	}
+}
+
+func TestWithCompletesPackageInIgnoredDirectory(t *testing.T) {
+	r := newProject(t, inRepository(`mkdir -p work/vendor/lib/pkg; printf 'vendor/\nlocal.py\n' >.gitignore
+		touch work/vendor/lib/{setup.py,pkg/__init__.py,pkg/local.py}`))
+	r.Names = append(r.Names, Name{"vendor/lib/pkg/local.py", With})
+	list, dir := mustSelect(t, r), r.Local("vendor/lib")
+
+	if paths, err := list.CodeMissingFromPackage(t.Context(), dir); paths != nil || err != nil {
+		t.Errorf("the package lacks %q, with the error %v; want all its files", paths, err)
+	}
+	if notes := fmt.Sprint(notesOf(list.ForMessages(t.Context(), dir))); strings.Contains(notes, "Not uploaded") {
+		t.Errorf("got the notes %s, want none about files that the package has", notes)
 	}
 }
