@@ -77,7 +77,7 @@ func TestScriptsAreShownByTheirFiles(t *testing.T) {
 	short := strings.Fields(u.onTerminal("consort job ls --search " + fit))[8]
 	plot := run("--after " + short + " plot.sh consort:" + short + "/files/fig3.txt")
 	u.onTerminal(`consort run --name scan --each a=1,2 fit.sh {a} || true
-		consort prov export ` + plot + ` --format rocrate --depth all --data --to ../paper.zip`)
+		consort prov export ` + plot + ` --format rocrate --depth all --data --yes --to ../paper.zip`)
 
 	u.onTerminal("consort job ls --definition fit.sh", "\x1b[32mCOMPLETED", "fit.sh '<b>'", "!"+fit, "!fit.bash", "!plot.sh")
 	u.onTerminal("NO_COLOR=1 consort job ls --definition fit.bash", "bash fit.bash", "!fit.sh", "!\x1b")
