@@ -1,7 +1,6 @@
 package userapi
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -101,16 +100,13 @@ func findListener(ip net.IP, port int) (account int, isFound bool) {
 	if len(ip) == net.IPv6len {
 		table += "6"
 	}
-	file, err := os.Open(table)
+	text, err := os.ReadFile(table)
 	if err != nil { // a kernel can lack IPv6
 		return 0, false
 	}
-	defer file.Close()
 
-	lines := bufio.NewScanner(file)
-	lines.Scan() // the headings
-	for lines.Scan() {
-		columns := strings.Fields(lines.Text())
+	for line := range strings.Lines(string(text)) {
+		columns := strings.Fields(line)
 		if len(columns) > uidColumn && columns[stateColumn] == listening && columns[addressColumn] == TableAddress(ip, port) {
 			account, err := strconv.Atoi(columns[uidColumn])
 			return account, err == nil

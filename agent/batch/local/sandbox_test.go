@@ -65,7 +65,7 @@ func TestInSandbox(t *testing.T) {
 	} {
 		for _, confinement = range []batch.Confinement{batch.ByDefault, batch.Inside} {
 			if name != "Conformance" || confinement == batch.ByDefault { // it submits by itself
-				t.Run(name+"/"+string(confinement), test)
+				t.Run(name+string(confinement), test)
 			}
 		}
 	}
