@@ -26,7 +26,7 @@ const verifyUnit = `export XDG_RUNTIME_DIR=$HOME
 systemd-analyze --user verify ~/consort-agent.service 2>&1 && echo valid`
 
 // exposedAgent checks and starts an agent whose files are in the home folder, which the compute nodes mount.
-const exposedAgent = `cp agent.key policy.toml ~
+const exposedAgent = `cp agent.key ~; sed '/^sandbox/d' policy.toml >~/policy.toml
 sed "s|/local/consort|$HOME|" agent.toml >~/agent.toml
 ./consort-agent doctor --config ~/agent.toml
 timeout 2 ./consort-agent run --config ~/agent.toml 2>&1`

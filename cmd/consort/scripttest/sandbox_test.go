@@ -75,7 +75,7 @@ END`)
 find /tmp/ /var/tmp /dev/shm -maxdepth 3 -name 'of-ad[a].txt' 2>/dev/null
 find ` + s.Dir + ` -name 'of-ad[a].txt' -o -name input.txt -o -name agent.key -o -name policy.toml 2>/dev/null
 ls ` + s.admin.home + `/big-disk
-grep -l 'of-ad[a]' /proc/[0-9]*/cmdline
+grep -ls 'of-ad[a]' /proc/[0-9]*/cmdline
 ls ` + s.dir + `/state ` + s.admin.home + `/jobs/* 2>/dev/null | grep -e ` + job + ` -e journal
 touch ` + s.admin.home + `/.bashrc 2>/dev/null && echo has written
 [ ! -e ` + s.Dir + `/env ] || . ` + s.Dir + `/env

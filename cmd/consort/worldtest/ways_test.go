@@ -247,7 +247,7 @@ func (w *wayRun) enrol(name string, s waySite) {
 		}
 	}
 	if name == "script" {
-		p.Allow = []policy.Rule{{Scripts: true, Keys: []string{w.asOwner(w.dir, "key")}}}
+		p.Allow = []policy.Rule{{Scripts: true, Keys: []string{w.asOwner(w.dir, "key")}, Sandbox: new(false)}} // some call srun
 	}
 	if s.keeps {
 		p.Stay = &policy.Stay{MaxSize: 16 * config.MiB}
