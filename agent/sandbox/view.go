@@ -121,6 +121,9 @@ func (s *Sandbox) Hides(dir string) bool {
 	if err != nil {
 		return false
 	}
+	if s.cfg.Scratch != "" && within(s.cfg.Scratch, dir) {
+		return true
+	}
 	isShown := covers(slices.Concat(keptInRun, s.siteInOwnFolders()), dir)
 	return covers(s.hiddenPaths(batch.Spec{}), dir) || covers(ownFolders, dir) && !isShown
 }
@@ -178,13 +181,12 @@ func (s *Sandbox) wholeMachine(spec batch.Spec) (v view) {
 	v.call("private_tmp", "/tmp", "/var/tmp")
 	v.call("show", append([]string{how}, s.siteInOwnFolders()...)...)
 	protect(true)
-	if s.cfg.Scratch != "" && !covers(ownFolders, s.cfg.Scratch) {
-		v.call("hide", s.cfg.Scratch)
+	for _, dir := range []string{s.cfg.Scratch, spec.Scratch} {
+		if dir != "" && !slices.Contains(ownFolders, dir) {
+			v.call("private_tmp", dir)
+		}
 	}
 	v.call("hide_batch_files")
-	if spec.Scratch != "" {
-		v.call("private_tmp", spec.Scratch)
-	}
 	return v
 }
 

@@ -99,12 +99,13 @@ func TestSandboxAtHTCondor(t *testing.T) {
 }
 
 func TestSandboxAtSlurm(t *testing.T) {
-	s := newSharedSite(t, sitetest.Slurm, "pack = false", "NODES=2", "CPUS=4", "GPUS=1", "ACCT=0")
+	s := newSharedSite(t, sitetest.Slurm, `scratch = "/mnt"`, "NODES=2", "CPUS=4", "GPUS=1", "ACCT=0")
 	s.keepsUsersApart("{ sbatch --wrap true || srun true; }")
 	u := s.alice
 
 	u.want(125, "consort run --nodes 2 true", "cannot use several nodes", "personal site", "sandbox = false")
 	u.ok("consort run -q --gpus 1 --memory 100MiB sh -c 'echo gpu $CUDA_VISIBLE_DEVICES'", "gpu 0")
+	u.ok(`consort run -q --memory 100MiB sh -c 'mkdir /mnt/of-a-job && ls /mnt'; [ ! -e /mnt/of-a-job ]`, "of-a-job")
 	u.want(1, "consort run --memory 100MiB srun true", "ran in the site's sandbox")
 	s.admin.ok(`mkdir ~/agent/bin; printf '[software.own]\npath = ["%s"]\n' ~/agent/bin >>~/agent/policy.toml`)
 	u.until("consort run --dry-run --memory 100MiB --software own true")
