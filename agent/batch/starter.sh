@@ -71,7 +71,11 @@ run_sandbox() {
 		*.) ;;
 		.up) is_up=yes ;;
 		.*) said="$word $rest" ;;
-		yes.started) has_started=yes && announce started && watch_preemption ;;
+		yes.started)
+			has_started=yes
+			announce started
+			watch_preemption
+			;;
 		yes.progress | yes.full | yes.exit) announce "$word" ;;
 		yes.ask) [ -n "$has_asked" ] || { has_asked=yes && ask_slurm 6<&- 8<&-; note asked; } ;;
 		yes.status) status=$rest && break ;;

@@ -301,6 +301,9 @@ func (w *takeover) upgradeAfter(c crash, epoch uint64) {
 	w.coordinator.stop()
 	w.programs, w.client = w.today, w.today.Consort
 	w.startCoordinator(w, "")
+	if config := w.config(); !config.IsPersonal() {
+		w.must(keepScriptsOutside(w.siteDir))
+	}
 	w.startAgentOf(w.today.Agent, "")
 }
 

@@ -146,8 +146,20 @@ func (o *observatory) upgradeAgentsAndClient() {
 	o.client = o.today.Consort
 	for _, site := range o.sites {
 		site.agent.stop()
+		o.must(keepScriptsOutside(site.dir))
 		o.startSite(site, o.today)
 	}
+}
+
+// keepScriptsOutside is the upgrade step of a site whose users' scripts write to a shared folder, as those of these
+// tests do with their log of starts.
+func keepScriptsOutside(siteDir string) error {
+	path := filepath.Join(siteDir, "policy.toml")
+	text, err := os.ReadFile(path)
+	if err != nil || strings.Contains(string(text), "sandbox = false") {
+		return err
+	}
+	return os.WriteFile(path, []byte(strings.ReplaceAll(string(text), "scripts = true\n", "scripts = true\nsandbox = false\n")), 0o600)
 }
 
 // wantShown waits until a command with a token prints a text, as output or as a message.
