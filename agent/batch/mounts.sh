@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2034,SC2154,SC3067 # a part of starter.sh: what the sandbox shows on this machine
+# shellcheck shell=sh disable=SC2015,SC2034,SC2154,SC3067 # a part of starter.sh: what the sandbox shows on this machine
 #
 # Package sandbox chooses the calls of these functions. A later mount covers an earlier one.
 

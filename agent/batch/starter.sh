@@ -1,7 +1,7 @@
 #!/bin/sh
 # Starts the wrapper of one Consort attempt in a sandbox, and stays outside. The arguments are those of the shell that
 # runs inside. starter.go describes the processes. Inserted text is always in single quotes.
-# shellcheck disable=SC2034,SC2154,SC2317,SC2329,SC3067 # the inserted parts set and use variables and functions
+# shellcheck disable=SC2034,SC2119,SC2120,SC2154,SC2317,SC2329,SC3067 # the inserted parts set and use variables and functions
 
 LC_ALL=C
 PATH=/usr/bin:/bin${PATH:+:$PATH}

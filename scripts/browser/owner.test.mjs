@@ -143,7 +143,7 @@ play("the login for a portal sets no cookie", (open) => withFolder(async (data) 
     await page.getByText("Hello dev").waitFor();
 
     assert.deepEqual(await page.context().cookies(), [], "other ports would get these cookies");
-    assert.equal(await page.evaluate(async () => (await Consort.fetch("/api/v1/jobs")).status), 200);
+    assert.equal(await page.evaluate(async () => (await globalThis.Consort.fetch("/api/v1/jobs")).status), 200);
     const headers = { cookie: `consort-session=${ticket}`, "Sec-Fetch-Site": "none" };
     const { status } = await fetch(`${server}/account?${new URLSearchParams({ ticket })}`, { headers });
     assert.equal(status, 401, "the ticket works outside the portal's login");
