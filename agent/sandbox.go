@@ -74,7 +74,11 @@ func (c *Config) sandboxOnNodes() (*sandbox.Sandbox, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sandbox.New(cfg)
+	box, err := sandbox.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return box, box.Lack()
 }
 
 // openLocalSandbox returns the sandbox for the batch system local, or nil if there is none. It logs what jobs can still

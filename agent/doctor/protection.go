@@ -13,10 +13,14 @@ import (
 const trialScript = `echo "node $(uname -n)"
 sync=sync; [ ! -x /bin/sync ] || sync=/bin/sync
 case $("$sync" --help 2>&1) in *BusyBox*) echo "busybox $sync" ;; esac
-[ -r "$1" ] && echo "reads $1"
+[ -r "$1" ] && [ ! -c "$1" ] && echo "reads $1"
 [ -w "$2" ] && echo "home $2"
 shift 2
-for f; do [ -w "$f" ] || [ -w "$(dirname "$f")" ] && echo "writes $f"; [ -e "$f" ] && echo "sees $f"; done
+for f; do
+	[ -c "$f" ] && continue # the sandbox has put /dev/null in its place
+	[ -w "$f" ] || [ -w "$(dirname "$f")" ] && echo "writes $f"
+	[ -e "$f" ] && echo "sees $f"
+done
 exit 0
 `
 

@@ -52,6 +52,10 @@ func New(cfg Config) (_ *Sandbox, err error) {
 	if s.fixed, err = s.chooseFolders(cfg.Protected); err != nil {
 		return nil, err
 	}
+	if len(s.exposed) > 0 {
+		s.lack = fmt.Errorf("the sandbox cannot hide the directory of %s, because jobs need it; stop the agent, and move "+
+			`its files to a directory of their own with "consort-agent move DIR"`, s.exposed[0])
+	}
 	return s, nil
 }
 
@@ -76,16 +80,19 @@ func NewHere(ctx context.Context, cfg Config) (*Sandbox, error) {
 	if s.cutsNetwork = s.probe(ctx, batch.Spec{Sandbox: batch.Inside, CutNetwork: true}) == nil; s.cutsNetwork {
 		return s, nil
 	}
-	if s.lack = s.probe(ctx, batch.Spec{Sandbox: batch.Inside}); s.lack == nil {
+	err = s.probe(ctx, batch.Spec{Sandbox: batch.Inside})
+	if err == nil {
 		return s, nil
 	}
+	s.lack = err
 	if err := s.probe(ctx, batch.Spec{}); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// Lack returns why this machine does not support batch.Inside, or nil. Containers can forbid a new /proc.
+// Lack returns why the site does not support batch.Inside, or nil. The key may be in the home folder, and containers
+// can forbid a new /proc.
 func (s *Sandbox) Lack() error { return s.lack }
 
 // CutsNetwork reports whether this machine supports batch.Spec.CutNetwork and Isolate. Some forbid network namespaces.

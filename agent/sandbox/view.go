@@ -50,7 +50,7 @@ var loginFolders = []string{".ssh", ".condor", ".consort", ".config/consort"}
 
 // viewOf returns the mounts of a job.
 func (s *Sandbox) viewOf(spec batch.Spec) (v view, err error) {
-	data := withoutLinks(spec.DataFolders)
+	data := realPaths(spec.DataFolders)
 	if spec.Isolate {
 		v = s.systemOnly(spec)
 		data = slices.DeleteFunc(slices.Clone(spec.DataFolders), func(dir string) bool {
@@ -77,6 +77,9 @@ func (s *Sandbox) viewOf(spec batch.Spec) (v view, err error) {
 	}
 	v.showData(slices.DeleteFunc(data, func(dir string) bool { return !isHidden(dir) }))
 
+	if !spec.Isolate {
+		s.restoreLinks(&v, filepath.Dir(spec.WorkDir))
+	}
 	if err := v.showAttempt(spec); err != nil {
 		return nil, err
 	}
@@ -126,6 +129,31 @@ func (s *Sandbox) Hides(dir string) bool {
 	}
 	isShown := covers(slices.Concat(keptInRun, s.siteInOwnFolders()), dir)
 	return covers(s.hiddenPaths(batch.Spec{}), dir) || covers(ownFolders, dir) && !isShown
+}
+
+// restoreLinks creates again the links on the way to a path that are in hidden folders, as when work is a link next to
+// the key.
+func (s *Sandbox) restoreLinks(v *view, path string) {
+	for ; filepath.IsAbs(path) && path != "/"; path = filepath.Dir(path) {
+		if _, err := os.Readlink(path); err != nil {
+			continue
+		}
+		dir, dirErr := realPath(filepath.Dir(path))
+		target, err := realPath(path)
+		if dirErr == nil && err == nil && covers(s.hidden, dir) {
+			v.call("add", "--symlink", target, filepath.Join(dir, filepath.Base(path)))
+		}
+	}
+}
+
+// realPaths returns those of some paths that exist, without links.
+func realPaths(paths []string) (all []string) {
+	for _, path := range paths {
+		if target, err := realPath(path); err == nil {
+			all = append(all, target)
+		}
+	}
+	return all
 }
 
 // showAttempt mounts the folders that the job can change.

@@ -224,6 +224,9 @@ func TestSandboxKeyInHomeFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := box.Lack(); err == nil || !strings.Contains(err.Error(), "consort-agent move") {
+		t.Errorf("got %v, want that rules cannot demand this sandbox, and the advice to move the key", err)
+	}
 	if got := box.Exposed(); len(got) != 1 || got[0] != key {
 		t.Errorf("exposed are %q", got)
 	}

@@ -42,6 +42,7 @@ func newSharedSite(t *testing.T, system sitetest.System, batch string, settings 
 	outside.ok(`echo ` + token + ` | consort-agent enroll --server $CONSORT_SERVER --token-file - --batch ` + system.Name +
 		` --dir ~/agent --work ~/jobs; sed -i '/^pack/d; /^\[batch\]/a ` + batch + `' ~/agent/agent.toml`)
 	outside.ok("mkdir -p ~/big-disk ~/agent/state; ln -s ~/big-disk ~/agent/state/cache") // as the manual says
+	outside.ok(`mkdir -p ~/jobs; ln -s ~/jobs ~/agent/work; sed -i "s|^work = .*|work = 'work'|" ~/agent/agent.toml`)
 	if !system.OwnNetwork {
 		s.admin.serve("consort-agent run --config ~/agent/agent.toml")
 	}
