@@ -39,6 +39,7 @@ func (s *Service) ReadsPrivate(p auth.Principal, o auth.Object) bool {
 type Private struct {
 	definition   *definition.Definition
 	isUnsearched bool
+	copies       map[string]bool // see receivedSecrets
 
 	names []string               // sorted; RESULT, or RESULT/PATH in a collection
 	rest  map[string]*sharedPart // by the id of each result that has private files
@@ -90,7 +91,12 @@ func (s *Service) readPrivate(v *state.View, j *state.Job, results *state.Result
 	}
 	search := made.GetFacts().GetSecrets()
 
-	private := &Private{definition: d, isUnsearched: hasFailed(search)}
+	copies, err := s.receivedSecrets(v, j)
+	if err != nil {
+		return nil, err
+	}
+
+	private := &Private{definition: d, isUnsearched: hasFailed(search), copies: copies, bytes: 80 * len(copies)}
 	marked, err := private.find(v, j, results)
 	if err == nil && marked < search.GetMarked() && !private.isUnsearched { // an upgrade has lost marks
 		private = &Private{definition: d, isUnsearched: true}
@@ -165,7 +171,7 @@ func (part *sharedPart) add(f *command.File) {
 
 // Has reports whether a line of the job's manifest is private.
 func (p *Private) Has(f *command.File) bool {
-	return p != nil && (p.isUnsearched || f.Secret != "" || isHiddenOutput(p.definition, f.Path))
+	return p != nil && (p.isUnsearched || f.Secret != "" || p.copies[f.Sha256] || isHiddenOutput(p.definition, f.Path))
 }
 
 func isHiddenOutput(d *definition.Definition, stored string) bool {

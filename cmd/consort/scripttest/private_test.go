@@ -135,3 +135,14 @@ func TestOtherReadersOfRunningJob(t *testing.T) {
 		f.alice.until("! pgrep -f '[/]attempts/" + job + "'")
 	}
 }
+
+func TestCopyOfOutputWithSecretIsPrivate(t *testing.T) {
+	f := newFederation(t)
+	f.allow("--scripts --key " + f.alice.ok("consort key"))
+	f.alice.until("consort run --dry-run true")
+	f.alice.ok("PW=" + plantedKey + ` consort run -q --secret PW sh -c 'mkdir out; echo $PW >out/log; echo 1 >out/fit'`)
+	job := f.alice.ok("consort run -q --detach cp -r out copy")
+	f.alice.ok("consort job wait " + job + "; consort job share --user bob " + job)
+
+	f.bob.ok("consort job results get "+job+" -d got; find got -type f; cat $(find got -type f)", "copy/fit", "!"+plantedKey)
+}
