@@ -13,6 +13,7 @@ import (
 
 	"consort/cmd/consort/cli/project"
 	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 )
 
 // privateReasons keep a file also out of a package. Other reasons, such as the size, concern only the job's directory.
@@ -132,7 +133,7 @@ func (l *List) ForMessages(ctx context.Context, local string) *List {
 	return next
 }
 
-// CodeMissingFromPackage returns the manifests and modules that the build of the package in a directory does not see,
+// CodeMissingFromPackage returns the manifests, modules and data files that the build of the package in a directory does not see,
 // although --without does not match them.
 func (l *List) CodeMissingFromPackage(ctx context.Context, local string) (paths []string, _ error) {
 	isWithheld, err := l.WithheldFromPackage(ctx, local)
@@ -158,12 +159,15 @@ func (l *List) CodeMissingFromPackage(ctx context.Context, local string) (paths 
 	return paths, err
 }
 
-// isCode reports whether a path is a manifest, or a module or subpackage inside an importable package.
+// buildProduct matches what Python, compilers, Cython and editors leave in a package.
+var buildProduct = lazyregexp.New(`(^|/)__pycache__$|\.(egg-info|dist-info|pyc|pyd|so|dylib|o|a|mod|c|cpp)$|~$`)
+
+// isCode reports whether a path is a manifest, or is inside an importable package and is no product of a build.
 func isCode(d project.Dir, p string) bool {
 	if slices.Contains(project.PackageManifests, p) {
 		return true
 	}
-	if path.Ext(p) != ".py" && !d.IsFile(p+"/__init__.py") {
+	if buildProduct.MatchString(p) {
 		return false
 	}
 	for dir := range project.WithFolders(path.Dir(p)) {

@@ -297,7 +297,7 @@ func TestCodeMissingFromPackage(t *testing.T) {
 	const prefix = "vendor/lib/"
 	for patterns, want := range map[string]string{
 		"vendor/ build/":                   "",
-		"vendor/ build/ local.* draft.py":  "pkg/local.py",
+		"vendor/ build/ local.* draft.py":  "pkg/local.py pkg/local.txt",
 		"vendor/* build/ local.py":         "pkg/local.py",
 		"/vendor /vendor/lib/pkg/sub /pkg": "pkg/sub",
 		"vendor/**":                        "setup.py",
