@@ -27,10 +27,14 @@ func (r *Request) placeBuilds(dir string) error {
 		Name  string `json:"name"`
 		File  string `json:"file"`
 		IsOwn bool   `json:"isOwn"`
+
+		Variables map[string]string `json:"variables"`
 	}
 	var builds []build
 	for _, p := range r.Environment.Archives() {
-		builds = append(builds, build{Name: p.Name, File: p.File, IsOwn: p.Channel == packages.LocalChannel})
+		builds = append(builds, build{
+			Name: p.Name, File: p.File, IsOwn: p.Channel == packages.LocalChannel, Variables: p.BuildVariables(),
+		})
 	}
 	if builds == nil {
 		return nil

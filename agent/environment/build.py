@@ -61,7 +61,7 @@ def first_error(log: str) -> str:
     return (of_compiler[:1] + of_script[-1:] + ["the log has the messages of the build"])[0]
 
 
-def build(name: str, archive: str) -> Path:
+def build(name: str, archive: str, variables: dict[str, str]) -> Path:
     """Return the wheel of an archive. Each archive has its own build requirements, which no job sees."""
     venv = TMP / "venvs" / name
     python = str(venv / "bin" / "python")
@@ -75,7 +75,7 @@ def build(name: str, archive: str) -> Path:
     command = [python, "-m", "pip", "wheel", "--no-build-isolation", "--use-pep517", *OFFLINE]
     result = subprocess.run(
         [*command, "--wheel-dir", str(wheels), str(TMP / "files" / archive)],
-        env=build_variables(venv),
+        env={**build_variables(venv), **variables},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         errors="replace",
@@ -99,7 +99,7 @@ def main() -> None:
     os.environ["PIP_CONFIG_FILE"] = os.devnull
     own: set[str] = set()
     for entry in json.loads((TMP / "builds.json").read_text()):
-        wheel = build(entry["name"], entry["file"])
+        wheel = build(entry["name"], entry["file"], entry["variables"])
         subprocess.run([sys.executable, *INSTALL, str(wheel)], check=True)
         if entry["isOwn"]:
             own |= compiled_names(wheel)

@@ -22,5 +22,8 @@ func (d *Definition) Level() int {
 	if d.Opus != nil && (d.Opus.InputPrefix != "" || len(d.Opus.Defaults) > 0) {
 		return LevelNextRelease
 	}
+	if d.Lock.HasBuildVariables() {
+		return LevelNextRelease
+	}
 	return LevelFloor
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,10 +78,22 @@ type Package struct {
 	Python  string `toml:"python"` // its name for pip, if that is another: astropy for astropy-base
 	Source  string `toml:"source"` // fingerprint of the file, folder or URL that the list names
 	For     string `toml:"for"`    // the Name of the archive that needs a BuildWheel
+
+	Variables string `toml:"variables"` // for the build of an Archive, written as the query of a URL
 }
 
 // IsForBuild reports whether only the installation uses the package, and no job.
 func (p Package) IsForBuild() bool { return p.Kind == BuildConda || p.Kind == BuildWheel }
+
+// BuildVariables returns Variables by their names. ParseLock has checked them.
+func (p Package) BuildVariables() map[string]string {
+	query, _ := url.ParseQuery(p.Variables)
+	values := map[string]string{}
+	for name := range query {
+		values[name] = query.Get(name)
+	}
+	return values
+}
 
 // IsFromPip reports whether pip installs the package for jobs.
 func (p Package) IsFromPip() bool { return p.Kind == Wheel || p.Kind == Archive }
@@ -126,6 +139,9 @@ func ParseLock(text []byte) (*Lock, error) {
 			if p.For != "" {
 				files = append(files, p.For)
 			}
+			if p.Variables != "" {
+				files = append(files, p.Variables)
+			}
 		}
 		e.ID = Fingerprint(files)
 	}
@@ -135,6 +151,7 @@ func ParseLock(text []byte) (*Lock, error) {
 var (
 	word      = lazyregexp.New(`^(\w[\w.+!=/-]{0,199})?$`)
 	condaFile = lazyregexp.New(`^[^/]+(\.conda|\.tar\.bz2)$`)
+	variables = lazyregexp.New(`^([A-Za-z_]\w*=([\w.~+-]|%(0[1-9A-F]|[1-9A-F][0-9A-F]))*(&|$))+$`)
 	wheelFile = lazyregexp.New(`^[^/]+\.whl$`)
 	fileNames = map[string]*lazyregexp.Regexp{
 		Conda: condaFile, Installer: condaFile, BuildConda: condaFile, Wheel: wheelFile, BuildWheel: wheelFile,
@@ -190,6 +207,9 @@ func (p Package) isValid() bool {
 	if (p.Kind == BuildWheel) != (p.For != "") {
 		return false
 	}
+	if p.Variables != "" && (p.Kind != Archive || !variables.MatchString(p.Variables)) {
+		return false
+	}
 	return p.Name != "" && fileNames[p.Kind] != nil && fileNames[p.Kind].MatchString(p.File) &&
 		ids.ValidSHA256(p.SHA256) && p.Size > 0 && p.Size <= maxSize
 }
@@ -205,7 +225,8 @@ func (l *Lock) Text() []byte {
 			text = append(text, "  { "...)
 			for _, field := range [][2]string{
 				{"name", p.Name}, {"version", p.Version}, {"build", p.Build}, {"kind", p.Kind}, {"channel", p.Channel},
-				{"for", p.For}, {"python", p.Python}, {"source", p.Source}, {"file", p.File}, {"sha256", p.SHA256},
+				{"for", p.For}, {"variables", p.Variables}, {"python", p.Python}, {"source", p.Source},
+				{"file", p.File}, {"sha256", p.SHA256},
 			} {
 				if field[1] != "" {
 					text = fmt.Appendf(text, "%s = %q, ", field[0], field[1])
@@ -235,6 +256,11 @@ func (l *Lock) Archives() (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// HasBuildVariables reports whether any archive has Variables. l may be nil.
+func (l *Lock) HasBuildVariables() bool {
+	return slices.ContainsFunc(l.All(), func(p Package) bool { return p.Variables != "" })
 }
 
 // Archives returns the packages that a site builds.

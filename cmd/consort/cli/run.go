@@ -64,8 +64,6 @@ type scriptRun struct {
 	stdout           *streams.Output // nil unless standard output can be an output of the job
 	hasWarnedOfInput bool
 
-	unusedList string // see receive.Origin
-
 	sbatchWords      []string
 	printsSlurmID    bool
 	whyNotAtOnce     string // see findObstacle
@@ -193,9 +191,6 @@ func (scriptStatus) Error() string { return "" }
 // withStatus prints an error. Its usual status could be taken for that of the script.
 func (r *scriptRun) withStatus(err error) error {
 	status, isOfScript := errors.AsType[scriptStatus](err)
-	if r.unusedList != "" { // the first warning has scrolled away
-		defer r.insist("Warning: %s", r.unusedList)
-	}
 	if r.reportError(err) == exitOK {
 		return nil
 	} else if !isOfScript && r.isSbatch {

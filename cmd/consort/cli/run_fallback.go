@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/selection"
@@ -50,20 +49,6 @@ func (r *scriptRun) fitChanges() error {
 	return r.beginAgain(selection.Changing.Message(), leftOut, err)
 }
 
-// fitSites gives up discovered packages for which all sites refuse the script.
-func (r *scriptRun) fitSites(answers *userapi.SiteAnswers) error {
-	if r.script.Earlier != nil || slices.ContainsFunc(answers.Sites, mayRun) {
-		return nil
-	}
-
-	for _, s := range answers.Sites {
-		if s.Rule == "packages" && r.script.LeaveOutNewPackages("site "+s.Site+" refuses the packages: "+s.Text) {
-			return errScriptChanged
-		}
-	}
-	return nil
-}
-
 // fitRefusal tries a plainer script if the quota is full. It returns other errors as they are.
 func (r *scriptRun) fitRefusal(ctx context.Context, refusal error) error {
 	problem, isRefused := errors.AsType[*userapi.Problem](refusal)
@@ -76,7 +61,6 @@ func (r *scriptRun) fitRefusal(ctx context.Context, refusal error) error {
 	if err != nil {
 		return err
 	}
-	r.script.LeaveOutNewPackages(problem.Error())
 	if r.makeProject(ctx) != nil || r.project.Bundle.Digest == refused {
 		return refusal
 	}

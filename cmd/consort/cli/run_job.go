@@ -105,7 +105,6 @@ func adviseAttaching(err error, id string) error {
 // finishJob follows a job, fetches its files, and returns its status.
 func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *receive.Origin) error {
 	id := job.ID
-	r.unusedList = origin.UnusedList
 	r.connectStdout(origin)
 	err := r.follow(ctx, job, origin)
 	r.warnOfUnusedInput()

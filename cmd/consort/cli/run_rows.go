@@ -19,7 +19,6 @@ import (
 // finishRows waits for a sweep, fetches the files of its rows, and returns their status.
 func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange, origin *receive.Origin) error {
 	name := r.asked.Sweep
-	r.unusedList = origin.UnusedList
 	again := "Repeat the command to finish whatever is missing."
 	retry := again + " If you edit a file first, add --only-failed."
 	fetching := "repeat the command with:"

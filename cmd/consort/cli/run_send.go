@@ -201,9 +201,6 @@ func (r *scriptRun) checkSites(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if again := r.fitSites(answers); again != nil {
-			return again
-		}
 
 		switch {
 		case r.flags.dryRun && r.output == jsonFormat:
@@ -243,6 +240,9 @@ func (r *scriptRun) explainRefusals(ctx context.Context, answers *userapi.SiteAn
 	}
 	if r.script.IsLockedForNewerSites(r.project.Bundle.Definition.Lock) {
 		lines = append(lines, "To choose packages that fit the oldest of your sites, add --update-packages.")
+	}
+	if slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Rule == "packages" }) {
+		lines = append(lines, "To use only the software installed at a site, add --software NAME or --packages none.")
 	}
 	text := strings.Join(append(lines, answers.Advice...), "\n")
 	isBuiltForOthers := func(s userapi.SiteAnswer) bool { return strings.HasPrefix(s.Needs, siteapi.FeaturePlatform("")) }

@@ -180,9 +180,6 @@ func (r *scriptRun) watchOwnSites(ctx context.Context) (stop func()) {
 // warningsOf returns the notes of a job without those that only record what its command has asked for.
 func (r *scriptRun) warningsOf(job *userapi.Job, exceptCodes ...string) []string {
 	notes := append(doubtsOfParts(job), job.Warnings(exceptCodes...)...)
-	if r.unusedList != "" { // the user has a list already
-		notes = slices.DeleteFunc(notes, isAdviceOnModule)
-	}
 	if len(job.Attempts) == 0 || r.quiet {
 		return notes
 	}

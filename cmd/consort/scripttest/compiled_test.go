@@ -10,11 +10,12 @@ import (
 // ownExtension has no MANIFEST.in for its header. Its build imports a package that the job must not get.
 const ownExtension = `git init -q; mkdir fast; touch fast/__init__.py; echo '#define ANSWER 42' >fast/answer.h
 cat >setup.py <<'END'
-import sys
+import os, sys
 from setuptools import Extension, setup
 if "bdist_wheel" in sys.argv:
     import tabulate
-setup(name="fast", version="1", packages=["fast"], ext_modules=[Extension("fast._c", ["fast/c.c"])],
+setup(name="fast", version="1", packages=["fast"], ext_modules=[Extension("fast._c", ["fast/c.c"],
+      define_macros=[("N", os.environ.get("N", "0"))])],
       setup_requires=["tabulate"])
 END
 cat >fast/c.c <<'END'
@@ -23,7 +24,7 @@ cat >fast/c.c <<'END'
 static PyModuleDef module = {PyModuleDef_HEAD_INIT, "_c"};
 PyMODINIT_FUNC PyInit__c(void) {
     PyObject *m = PyModule_Create(&module);
-    PyModule_AddIntConstant(m, "answer", ANSWER);
+    PyModule_AddIntConstant(m, "answer", ANSWER + N);
     return m;
 }
 END
@@ -44,6 +45,7 @@ func TestOwnExtension(t *testing.T) {
 
 	u.ok("touch fast/c.c; echo >>a.py; consort run a.py", "answer 42 None", "!Choosing")
 	u.ok("sed -i s/42/43/ fast/answer.h; consort run a.py", "answer 43 None")
+	u.ok(`echo 'extra-build-variables.fast.N = "100"' >uv.toml; consort run a.py; rm uv.toml`, "answer 143 None")
 	u.ok("git rm -qf --cached fast/answer.h; echo answer.h >.gitignore")
 	u.want(125, "consort run a.py", "answer.h: No such file")
 	u.ok("consort run --with fast/answer.h a.py; rm .gitignore", "answer 43 None")

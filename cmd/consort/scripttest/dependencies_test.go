@@ -63,13 +63,11 @@ func TestLoginInList(t *testing.T) {
 	u.ok(export+"out --with ../uv.lock --allow-secrets", "uv.lock: a URL with a password or key")
 }
 
-func TestLastLineNamesUnusedList(t *testing.T) {
+func TestListThatCannotBeInstalled(t *testing.T) {
 	u := atDev(t)
-	u.ok(`git init -q ..; echo 'dependencies = [' >../pyproject.toml; git add ..; echo 'print(1)' >ok.py; echo 'import absent' >bad.py`)
-	const last = "the job got the site's software, because ../pyproject.toml could not be used"
-	u.ok("consort run -q ok.py 2>&1 | tail -1", last)
-	u.ok("consort run bad.py 2>&1 | tail -1", last)
-	u.want(1, "consort run bad.py", "!--packages current")
+	u.ok(`git init -q ..; echo 'dependencies = [' >../pyproject.toml; git add ..; echo 'print(6 * 7)' >ok.py`)
+	u.want(125, "consort run -q ok.py", "../pyproject.toml:", "--packages none", "!42\n")
+	u.ok("consort run -q --packages none ok.py", "42\n")
 }
 
 func TestCrateHasStubOfProject(t *testing.T) {

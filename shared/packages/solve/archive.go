@@ -107,6 +107,51 @@ func (p *Project) unpack(ctx context.Context, file string) (string, error) {
 	return dir, err
 }
 
+// subdirectoryOf returns where the package is in the archive at a URL, or "".
+func subdirectoryOf(address string) string {
+	_, fragment, hasFragment := strings.Cut(address, "#")
+	if !hasFragment || repository.MatchString(address) {
+		return ""
+	}
+	options, _ := url.ParseQuery(fragment) // the other options still count
+	return options.Get("subdirectory")
+}
+
+// cutToSubdirectory replaces an archive of the cache by one that has only the package, because sites build the top.
+func (p *Project) cutToSubdirectory(ctx context.Context, e *packages.Environment, c *choice) error {
+	if c.subdirectory == "" {
+		return nil
+	}
+	if err := p.openTools(ctx, pythonOf(e)); err != nil {
+		return err
+	}
+	dir, err := p.scratch()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+
+	file := filepath.Join(dir, filepath.Base(c.File))
+	if err := copyFile(file, p.Path(c.Package)); err != nil {
+		return err
+	}
+	top, err := p.unpack(ctx, file)
+	if err != nil {
+		return err
+	}
+	source := filepath.Join(top, c.subdirectory)
+	if !filepath.IsLocal(c.subdirectory) || !exists(source) {
+		return fmt.Errorf("%s has no subdirectory %q", c.File, c.subdirectory)
+	}
+
+	packed, err := packFiles("package", filesToPack(source, source, nil))
+	if err != nil {
+		return err
+	}
+	c.Package = packages.Package{File: "package.zip", Channel: fromLocal}
+	return p.Keep(&c.Package, packed)
+}
+
 // packSources makes the source archive of a folder or a repository, in the cache.
 func (p *Project) packSources(ctx context.Context, source string) (pkg packages.Package, err error) {
 	dir, err := p.scratch()

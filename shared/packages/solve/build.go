@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"consort/shared/packages"
@@ -122,7 +123,7 @@ func (p *Project) buildWheel(
 	if repository.MatchString(source) {
 		_, err = p.run(ctx, env, p.tools.python, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", dir, source)
 	} else {
-		_, err = p.uv(ctx, env, "build", "--wheel", "--out-dir", dir, source)
+		_, err = p.uv(ctx, env, slices.Concat([]string{"build", "--wheel", "--out-dir", dir, source}, p.settingsOption())...)
 	}
 	if err != nil {
 		if isOfNetwork(err) || ctx.Err() != nil {

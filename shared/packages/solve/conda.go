@@ -152,7 +152,9 @@ func (p *Project) loosen(conflict, platform string) (isChanged bool) {
 			continue
 		}
 		if version, build := r.CutBuild(); build != "" && strings.Contains(words, build) {
-			p.notef("Note: %s: %s has no build %s for %s, so another build of that version is used.", r.Where, version, build, platform)
+			if p.Bundle.Definition.Script == nil { // see checkStated
+				p.notef("Note: %s: %s has no build %s for %s, so another build of that version is used.", r.Where, version, build, platform)
+			}
 			r.Text = version
 			isChanged = true
 		}
@@ -181,7 +183,7 @@ func (p *Project) addConda(ctx context.Context, d *draft, chosen []choice) (prov
 			provided = append(provided, provision{distribution: one, conda: c.Name})
 		}
 		for _, r := range p.list.Conda {
-			if packages.NameIn(r.Text) == c.Name && cmp.Or(r.Preferred, c.Version) != c.Version {
+			if packages.NameIn(r.Text) == c.Name && cmp.Or(r.Preferred, c.Version) != c.Version && p.Bundle.Definition.Script == nil {
 				d.notef("Warning: %s: %s is %s, not %s, on %s.", r.Where, c.Name, c.Version, r.Preferred, e.Platform)
 			}
 		}

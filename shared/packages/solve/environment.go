@@ -1,7 +1,6 @@
 package solve
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -34,16 +33,18 @@ var (
 	specifier  = lazyregexp.New(`^(([<>]=?|[=!~]=)\d[\d.]*\*?,?)+$`)
 )
 
-// pythonSpecs returns what to ask conda for: the stated Python, then its series, then "" for any.
-func pythonSpecs(stated string) []string {
+// pythonSpecs returns what to ask conda for.
+func pythonSpecs(stated string) ([]string, error) {
 	stated = strings.ReplaceAll(stated, " ", "")
-	if m := oneVersion.FindStringSubmatch(stated); m != nil {
-		return slices.Compact([]string{"python=" + m[1] + m[2], "python=" + m[1], ""})
+	switch m := oneVersion.FindStringSubmatch(stated); {
+	case stated == "":
+		return nil, nil
+	case m != nil:
+		return []string{"python=" + m[1] + m[2]}, nil
+	case specifier.MatchString(stated):
+		return []string{"python" + strings.TrimSuffix(stated, ",")}, nil
 	}
-	if specifier.MatchString(stated) {
-		return []string{"python" + strings.TrimSuffix(stated, ","), ""}
-	}
-	return []string{""}
+	return nil, fmt.Errorf("the project asks for Python %q; write a version such as 3.12 into the file .python-version", stated)
 }
 
 // fill chooses the packages of an empty environment.
@@ -51,23 +52,19 @@ func (p *Project) fill(ctx context.Context, e packages.Environment) (*draft, err
 	list := p.list
 	defer func() { p.list = list }() // see loosen
 
-	var first error
-	for i, spec := range pythonSpecs(p.Python) {
-		d, err := p.choosePython(ctx, e, strings.Fields(spec))
-		if err == nil {
-			if p.Python != "" && (i > 0 || spec == "") {
-				d.notef("Warning: the project asks for Python %s, which is not available with these dependencies. "+
-					"Jobs use Python %s.",
-					p.Python, cmp.Or(pythonOf(&d.Environment).version, "from the site"))
-			}
-			return d, p.addBuilds(ctx, d)
-		}
-		first = cmp.Or(first, err)
-		if !isFinal(err) {
-			break
-		}
+	specs, err := pythonSpecs(p.Python)
+	if err != nil {
+		return nil, err
 	}
-	return nil, first
+	d, err := p.choosePython(ctx, e, specs)
+	if isFinal(err) && specs != nil {
+		return nil, fmt.Errorf("%w\nThe project asks for Python %s. To choose another version, write it into the file "+
+			".python-version.", err, p.Python)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d, p.addBuilds(ctx, d)
 }
 
 // choosePython keeps a locked Python while it works. Otherwise it takes the newest for which the list has wheels, and

@@ -2,6 +2,7 @@ package solve
 
 import (
 	"archive/zip"
+	"fmt"
 	"io/fs"
 	"os"
 	"strings"
@@ -9,11 +10,11 @@ import (
 	"consort/shared/packages"
 )
 
-// warnOfOtherBuilds compares the locked wheels with the environment that the list stands for. An installer does not
+// checkInstalled compares the locked wheels with the environment that the list stands for. An installer does not
 // record the index of a package, so the same version can be another file here.
-func (p *Project) warnOfOtherBuilds() {
+func (p *Project) checkInstalled() error {
 	if p.Installed == "" || !p.list.IsInstalled {
-		return
+		return nil
 	}
 	var others []string
 	for _, pkg := range p.Bundle.Definition.Lock.All() {
@@ -22,9 +23,10 @@ func (p *Project) warnOfOtherBuilds() {
 		}
 	}
 	if others != nil {
-		p.warnf("Warning: the job gets other code than your environment has for: %s. If you installed such a package from "+
-			"another index, set UV_INDEX to that index, or install the package from its file.", strings.Join(others, ", "))
+		return fmt.Errorf("the package index has other code than your environment for: %s. If you installed such a package "+
+			"from another index, set UV_INDEX to that index, or install the package from its file", strings.Join(others, ", "))
 	}
+	return nil
 }
 
 // differsFromInstalled is false if the two cannot be compared, as with builds for different platforms.

@@ -15,8 +15,9 @@ import (
 // choice is a package that a solver has chosen.
 type choice struct {
 	packages.Package
-	url       string
-	isOfIndex bool // an index lists the source archive; otherwise a URL in a list or in metadata may have named it
+	url          string
+	subdirectory string // of the package in its archive; empty: the top
+	isOfIndex    bool   // an index lists the source archive; otherwise a URL in a list or in metadata may have named it
 }
 
 // pin asks for a version of a package, if that package is needed at all.

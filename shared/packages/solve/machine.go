@@ -85,23 +85,22 @@ func (p *Project) cudaFor(e *packages.Environment) string {
 
 var ofCUDA = lazyregexp.New(`(?i)cuda|^nvidia|^cupy|\+cu\d`)
 
-// warnIfNoCUDA is for a job with GPUs. wasAsked means that the lock was solved for CUDA.
-func (p *Project) warnIfNoCUDA(wasAsked bool) {
-	var forCPU []string
-	for _, pkg := range p.Bundle.Definition.Lock.All() {
+// withoutCUDA returns the packages that could use a GPU in another build. It is nil if the lock has any CUDA.
+func withoutCUDA(lock *packages.Lock) (forCPU []string) {
+	for _, pkg := range lock.All() {
 		if pkg.Kind == packages.Image || ofCUDA.MatchString(pkg.Name+" "+pkg.Version+" "+pkg.Build) {
-			return
+			return nil
 		}
 		if strings.HasPrefix(pkg.Build, "cpu") || strings.HasSuffix(pkg.Version, "+cpu") || pkg.Name == "jaxlib" {
 			forCPU = append(forCPU, pkg.Name)
 		}
 	}
+	return forCPU
+}
 
-	switch {
-	case !wasAsked:
-		p.warnf("Warning: the job asks for GPUs, but its lock file was made without CUDA. To get the CUDA builds of " +
-			"its packages, add --update-packages once.")
-	case forCPU != nil:
+// warnIfNoCUDA does not refuse, because the job gets what its list asks for, and another program may use the GPU.
+func (p *Project) warnIfNoCUDA() {
+	if forCPU := withoutCUDA(p.Bundle.Definition.Lock); p.CUDA != "" && forCPU != nil {
 		p.warnf("Warning: the job asks for GPUs, but gets %s without CUDA. Name the CUDA variant in the dependency "+
 			"list, such as jax[cuda12], or set CONDA_OVERRIDE_CUDA to the version of the site's driver and add "+
 			"--update-packages.", strings.Join(forCPU, ", "))

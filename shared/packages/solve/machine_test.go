@@ -115,10 +115,11 @@ func TestJobWithGPUsGetsCUDA(t *testing.T) {
 	a.cache = t.TempDir()
 	older := a.step(".", "environment.yml")
 	a.lockStep(older)
-	if err := os.Remove(older.sharedPath() + cpuMark); err != nil { // earlier releases have written none
-		t.Fatal(err)
+	inSweep := func(p *Project) {
+		p.CUDA = "12"
+		p.Earlier = older.Bundle
+		p.IsEarlierOwn = true
 	}
-	a.wantStep("environment.yml", with("12"), nil, "net=1=cpu_0", "made without CUDA", "--update-packages")
-	a.wantStep("environment.yml", with("12"), new(Update), "net=1=cuda12_0", "!Warning")
+	a.wantStep("environment.yml", inSweep, nil, "net=1=cuda12_0", "!Warning")
 	a.wantStep("environment.yml", with("12"), nil, "net=1=cuda12_0", "!Choosing")
 }

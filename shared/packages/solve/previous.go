@@ -1,9 +1,11 @@
 package solve
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/shared/atomicfile"
 	"consort/shared/packages"
@@ -30,7 +32,10 @@ func (p *Project) noteUse(path string) error {
 }
 
 func (p *Project) lastUsed(cuda bool) *packages.Lock {
-	name, _ := os.ReadFile(p.lastUsePath(cuda)) // there is none for a new list
+	name, _ := os.ReadFile(p.lastUsePath(cuda))               // there is none for a new list
+	if cuda && !strings.HasSuffix(string(name), cudaEnding) { // its builds must not be kept
+		return nil
+	}
 	return readLock(filepath.Join(p.Cache, "locks", filepath.Base(string(name))))
 }
 
@@ -43,7 +48,7 @@ func (p *Project) previousLock() *packages.Lock {
 	if lock := p.lastUsed(p.CUDA != ""); lock != nil {
 		return lock
 	}
-	other := p.lastUsed(p.CUDA == "")
+	other := cmp.Or(p.lastUsed(p.CUDA == ""), readLock(p.sharedPath()), readReleased(p.releasedPaths()[0]))
 	p.keepsOnlyVersions = other != nil
 	return other
 }

@@ -35,9 +35,11 @@ func TestProjects(t *testing.T) {
 		{"settings", testChangesBesidesList},
 		{"uv", testFilesOfUV},
 		{"lists", testListsAsTheyAre},
+		{"pylock", testPylock},
+		{"builds", testBuildSettings},
 	} {
 		t.Run(part.name, func(t *testing.T) {
-			testenv.SoakExcept(t, part.name, "steps", "code", "uv", "copy")
+			testenv.SoakExcept(t, part.name, "steps", "code", "uv", "copy", "pylock")
 			a := newAuthor(t)
 			a.cache = cache
 			part.test(a)
@@ -123,9 +125,9 @@ func testVersions(a *author) {
 		{list: "pip: [arr==1, drift<3]", want: "3.12 arr==1 drift==2", isAsUV: true},
 		{list: "pip: [sky, aged]", want: "3.12 aged==2 arr==1 setuptools==30 sky==1", note: "replaces version", isAsUV: true},
 		{list: "pip: [closed, setuptools==30]", python: "~=3.10", want: "3.12 closed==1 setuptools==30"},
-		{list: "pip: [drift, --prefer-binary]", python: "3.12.999", want: "3.12 drift==0.9", note: "asks for Python 3.12.999"},
+		{list: "pip: [drift, --prefer-binary]", python: "3.12", want: "3.12 drift==0.9"},
 		{list: "plot, pip: [py-base, late]", want: "3.13 base==2 late==2 plot==1", note: "so the site builds it"},
-		{list: "plot=1=mac_0, pip: [py-base==1]", want: "3.13 base==1 plot==1", note: "no build mac_0"},
+		{list: "plot=1, pip: [py-base==1]", want: "3.13 base==1 plot==1"},
 		{list: "pip: [own-1-py3-none-any.whl]", want: "3.13 lib==7 own==1"},
 	} {
 		file := fmt.Sprint(i, ".yml") // an edit of one file would keep its versions
@@ -148,6 +150,12 @@ func testVersions(a *author) {
 			a.compareWithUV(p)
 		}
 	}
+
+	absent := a.step(".", "0.yml")
+	absent.Python = "3.12.999"
+	a.refusesStep(absent, "asks for Python 3.12.999")
+	a.write(a.dir+"/mac.yml", "dependencies: [plot=1=mac_0]")
+	a.refusesStep(a.step(".", "mac.yml"), "mac.yml:1: plot would have the build 0, not mac_0")
 }
 
 func (a *author) compareWithUV(p *Project) {

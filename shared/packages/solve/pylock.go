@@ -3,11 +3,13 @@ package solve
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
 	"consort/shared/packages"
+	"consort/shared/packages/wanted"
 )
 
 // pylockEntry is a package in the format of PEP 751.
@@ -16,14 +18,15 @@ type pylockEntry struct {
 	Wheels                    []pylockFile
 	Archive, Sdist, Directory pylockFile
 	VCS                       struct {
-		Type, URL, Subdirectory string
-		Commit                  string `toml:"commit-id"`
+		Type, URL, Path, Subdirectory string
+		Commit                        string `toml:"commit-id"`
 	}
 }
 
 type pylockFile struct {
-	Name, URL, Path string
-	Hashes          struct{ SHA256 string }
+	Name, URL, Path, Subdirectory string
+	Editable                      bool
+	Hashes                        struct{ SHA256 string }
 }
 
 func (f pylockFile) name() string { return cmp.Or(f.Name, fileName(cmp.Or(f.URL, f.Path))) }
@@ -43,6 +46,19 @@ func (e *pylockEntry) files() []*pylockFile {
 		all = append(all, &e.Wheels[i])
 	}
 	return all
+}
+
+// resolvePaths gives all local files an absolute path, given the folder of the lock file.
+func (e *pylockEntry) resolvePaths(dir string) {
+	for _, f := range e.files() {
+		if strings.HasPrefix(f.URL, "file:") {
+			f.Path = filepath.FromSlash(wanted.LocalPath(f.URL))
+			f.URL = ""
+		}
+		if f.Path != "" && !filepath.IsAbs(f.Path) {
+			f.Path = filepath.Join(dir, f.Path)
+		}
+	}
 }
 
 // bestFor returns the wheel that pip would take, or else the archive. The result is empty if there is neither.
@@ -81,8 +97,10 @@ func (p *Project) choiceOf(e pylockEntry, target python) (choice, error) {
 	if best.URL+best.Path == "" {
 		return choice{}, &conflict{fmt.Sprintf("%s %s has no wheel for %s; %s", e.Name, e.Version, target, p.compiledAdvice())}
 	}
-	return choice{url: cmp.Or(best.URL, fileURL(p.path(best.Path))), isOfIndex: best == e.Sdist, Package: packages.Package{
+	c := choice{url: cmp.Or(best.URL, fileURL(p.path(best.Path))), subdirectory: best.Subdirectory, isOfIndex: best == e.Sdist}
+	c.Package = packages.Package{
 		Kind: packages.Wheel, Name: e.Name, Version: e.Version, Channel: fromIndex, File: best.name(),
 		SHA256: best.Hashes.SHA256,
-	}}, nil
+	}
+	return c, nil
 }

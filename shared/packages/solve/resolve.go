@@ -68,6 +68,7 @@ func (r *resolution) lacks(name, version string) {
 const onlyBinary = "--only-binary="
 
 func (r *resolution) options() (options []string) {
+	options = r.readBuildSettings().solverOptions()
 	for _, name := range r.list.OnlyWheels {
 		if name != wanted.AllPackages {
 			options = append(options, onlyBinary+name)
@@ -175,6 +176,9 @@ func (p *Project) getWheel(ctx context.Context, e *packages.Environment, c *choi
 	}
 	if hashes != nil && !slices.Contains(hashes, c.SHA256) {
 		return fmt.Errorf("%s: %s has the SHA-256 %s, %w", where, c.File, c.SHA256, errUnlisted)
+	}
+	if err := p.cutToSubdirectory(ctx, e, c); err != nil {
+		return fmt.Errorf("%s: %w", where, err)
 	}
 	if c.Package, err = p.asWheel(ctx, e, c.Package); err != nil {
 		return fmt.Errorf("%s: %w", where, err)

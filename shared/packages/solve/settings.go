@@ -36,6 +36,11 @@ func (p *Project) solverSettings() []any {
 		all = append(all, expanded(string(text)))
 	}
 
+	hasSubdirectory := func(r wanted.Requirement) bool { return subdirectoryOf(r.Source) != "" }
+	if p.readBuildSettings().isSet || slices.ContainsFunc(p.list.Pip, hasSubdirectory) {
+		all = append(all, "builds") // the cache can have a lock that was made without regard to these
+	}
+
 	texts := slices.Concat(p.list.Options, p.list.Verbatim)
 	for _, r := range slices.Concat(p.list.Pip, p.list.Constraints) {
 		texts = append(texts, r.Text+r.Source)

@@ -31,10 +31,7 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 	p.paths = map[string]string{}
 	p.findEditables()
 
-	path, err := p.pathWithUV(p.sharedPath())
-	if err != nil {
-		return err
-	}
+	path := p.pathWithUV(p.sharedPath())
 	turn, err := p.waitForTurn(ctx, path)
 	if err != nil {
 		return err
@@ -45,43 +42,27 @@ func (p *Project) LockInCache(ctx context.Context, update *Update) (err error) {
 		return p.setImportPaths(ctx)
 	}
 
-	ownPath := p.pathForMachine(path)
-	if err := p.useShared(ctx, ownPath); err != nil {
-		return err
-	}
-	if err := p.noteUse(ownPath); err != nil {
-		return err
-	}
 	if p.CUDA != "" {
-		p.warnIfNoCUDA(ownPath != path)
+		path = strings.TrimSuffix(path, ".lock") + cudaEnding
 	}
-	p.warnOfOtherBuilds()
+	if err := p.useShared(ctx, path); err != nil {
+		return err
+	}
+	if err := p.checkStated(); err != nil {
+		return err
+	}
+	if err := p.noteUse(path); err != nil {
+		return err
+	}
+	p.warnIfNoCUDA()
 	if err := p.addExtra(ctx); err != nil {
 		return err
 	}
 	return p.setImportPaths(ctx)
 }
 
-// cpuMark ends the name of an empty file next to a lock that only jobs without GPUs use. Earlier releases gave their
-// locks to all jobs.
-const cpuMark = ".cpu"
-
+// cudaEnding marks the locks that were solved for CUDA. Jobs with GPUs use no other.
 const cudaEnding = "-cuda.lock"
-
-// pathForMachine returns the place of the lock for this job. Jobs with GPUs have a lock of their own, but keep an older
-// one until the user asks for an update. They then leave it to the other jobs.
-func (p *Project) pathForMachine(shared string) string {
-	withCUDA := strings.TrimSuffix(shared, ".lock") + cudaEnding
-	isOlder := func(path string) bool { return readReleased(path) != nil && !exists(path+cpuMark) }
-	hasOlder := slices.ContainsFunc(append(p.releasedPaths(), shared), isOlder)
-	if p.CUDA != "" && (exists(withCUDA) || p.update != nil || !hasOlder) {
-		return withCUDA
-	}
-	if p.CUDA == "" && !hasOlder && !exists(shared+cpuMark) {
-		_ = os.WriteFile(shared+cpuMark, nil, 0o600) // otherwise a job with GPUs gets a warning
-	}
-	return shared
-}
 
 func (p *Project) cachedLock(key any) string {
 	return filepath.Join(p.Cache, "locks", packages.Fingerprint(key)+".lock")
@@ -168,12 +149,14 @@ func (p *Project) useEarlier(ctx context.Context) bool {
 	if lock == nil || lock.Table != p.Bundle.Definition.Packages.Fingerprint() || lock.From != p.list.From {
 		return false
 	}
+	if p.CUDA != "" && withoutCUDA(lock) != nil { // it fits only if the solver finds nothing better
+		return false
+	}
 	if !p.isOwn(lock) || !p.useUnchanged(ctx, lock) {
 		return false
 	}
 
-	locked := pythonOf(&lock.Environments[0]).version
-	if m := oneVersion.FindStringSubmatch(p.Python); m != nil && !strings.HasPrefix(locked+".", m[1]+m[2]+".") {
+	if !hasPython(lock, p.Python) {
 		p.notef("The sweep keeps its lock file, although that lock file does not use the project's Python %s. To "+
 			"update it, add --update-packages.",
 			p.Python)
@@ -183,8 +166,18 @@ func (p *Project) useEarlier(ctx context.Context) bool {
 
 // isOwn reports whether the lock of Earlier was made here. It comes from a server, and the user will sign it.
 func (p *Project) isOwn(lock *packages.Lock) bool {
-	cached := readLock(p.releasedPaths()[0]) // useShared finds the newer locks
-	return p.IsEarlierOwn || cached != nil && bytes.Equal(cached.Text(), lock.Text())
+	if p.IsEarlierOwn {
+		return true
+	}
+	return slices.ContainsFunc([]string{p.releasedPaths()[0], p.sharedPath()}, func(path string) bool {
+		cached := readLock(path) // useShared finds the other locks
+		if cached == nil {
+			return false
+		}
+		cached.Table = lock.Table
+		cached.From = lock.From
+		return bytes.Equal(cached.Text(), lock.Text())
+	})
 }
 
 // supersededMark ends the name of an empty file next to a released lock that only stored sweeps still use.
@@ -264,7 +257,7 @@ func (p *Project) useOrRenew(ctx context.Context, lock *packages.Lock, path stri
 	if err := p.useLock(lock); err != nil {
 		return err
 	}
-	if p.update == nil && !p.hasUnreadParts() {
+	if p.update == nil && !p.hasUnreadParts() && hasPython(lock, p.Python) {
 		if isCurrent, err := p.isCurrent(ctx); err != nil || isCurrent {
 			return err
 		}
@@ -277,26 +270,24 @@ func (p *Project) keepsOwnVersions(ctx context.Context, own, shared *packages.Lo
 	if own == nil || shared == nil || slices.Equal(own.All(), shared.All()) {
 		return false
 	}
-	asksForChange := p.update != nil || p.Python != "" || len(p.editables) > 0
+	asksForChange := p.update != nil || p.statesMore()
 	return !asksForChange && p.useUnchanged(ctx, own)
 }
 
-// adopt makes the shared lock from a lock of an earlier release, which knew no stated Python and no editable package.
+// statesMore reports whether the project states something that earlier releases have not put into their locks.
+func (p *Project) statesMore() bool {
+	return p.Python != "" || len(p.editables) > 0 || p.list.UV != nil
+}
+
+// adopt makes the shared lock from a lock of an earlier release.
 func (p *Project) adopt(ctx context.Context, lock *packages.Lock, path string) error {
-	if p.Python == "" && len(p.editables) == 0 && p.useUnchanged(ctx, lock) {
+	if !p.statesMore() && p.useUnchanged(ctx, lock) {
 		return atomicfile.Write(path, lock.Text(), 0o644)
 	}
 	if err := p.useLock(lock); err != nil {
 		return err
 	}
-
-	err := p.renew(ctx, path)
-	if err != nil && ctx.Err() == nil && p.useUnchanged(ctx, lock) {
-		p.notef("Warning: using the earlier lock file, with %s, because it cannot be updated: %v",
-			pythonOf(&lock.Environments[0]), err)
-		return nil
-	}
-	return err
+	return p.renew(ctx, path)
 }
 
 // readLock returns nil for a missing or damaged lock, which is then made again.

@@ -85,7 +85,9 @@ func TestStoredLocksStay(t *testing.T) {
 
 	stated := a.step(".", "env/r.txt")
 	stated.Python = "3.12"
-	want("a project that states another Python", stated, top, "cannot be updated")
+	if err := stated.LockInCache(t.Context(), nil); !errors.Is(err, ErrNoMicromamba) {
+		t.Errorf("a project that states another Python gives %v, want that it needs the solver", err)
+	}
 
 	forged := a.step(".", "env/r.txt")
 	lock, _ := packages.ParseLock(other)
@@ -96,7 +98,7 @@ func TestStoredLocksStay(t *testing.T) {
 	sweep.Earlier = forged.Bundle
 	want("a sweep whose lock the server has replaced", sweep, top, "")
 
-	shared, _ := first.pathWithUV(first.sharedPath())
+	shared := first.pathWithUV(first.sharedPath())
 	a.write(shared, string(other))
 	a.write(first.releasedPaths()[0]+supersededMark, "")
 	want("a step after an update", a.step(".", "env/r.txt"), []byte("3.13.2"), "")
@@ -122,12 +124,53 @@ func TestStoredLocksStay(t *testing.T) {
 
 func TestStatedPython(t *testing.T) {
 	for stated, want := range map[string][]string{
-		"": {""}, "my-env": {""}, "3.12": {"python=3.12", ""}, "==3.12.*": {"python=3.12", ""},
-		"3.12.4": {"python=3.12.4", "python=3.12", ""}, ">= 3.10, <3.13": {"python>=3.10,<3.13", ""},
+		"": nil, "my-env": nil, "3.12": {"python=3.12"}, "==3.12.*": {"python=3.12"},
+		"3.12.4": {"python=3.12.4"}, ">= 3.10, <3.13": {"python>=3.10,<3.13"},
 	} {
-		if got := pythonSpecs(stated); !slices.Equal(got, want) {
-			t.Errorf("%q gives %q, want %q", stated, got, want)
+		if got, err := pythonSpecs(stated); !slices.Equal(got, want) || (err != nil) != (stated == "my-env") {
+			t.Errorf("%q gives %q (%v), want %q, and an error only for a name", stated, got, err, want)
 		}
+	}
+	for stated, want := range map[string]bool{
+		"": true, "3.12": true, "3.1": false, "3.12.5": false, "==3.12.*": true, ">=3.9, <3.13": true, "<3.12": false,
+		">3.12": true, "<=3.12": false, "~=3.10": true, "~=3.10.1": false, "!=3.12.*": false, "!=3.12.1": true,
+	} {
+		if got := fitsPython("3.12.4", stated); got != want {
+			t.Errorf("3.12.4 fits %q: %t, want %t", stated, got, want)
+		}
+	}
+}
+
+// A lock of the cache may have been made before Consort refused what it lacks.
+func TestCachedLockMustFitProject(t *testing.T) {
+	t.Setenv("PATH", "")
+	t.Setenv("MAMBA_EXE", "")
+	t.Setenv(mirrorVariable, "file:///nowhere")
+	const noSolver = "Install micromamba"
+	for _, c := range []struct {
+		list, want string
+		change     func(*Project)
+	}{
+		{"python", noSolver, func(p *Project) { p.Python = "3.12" }},
+		{"python", noSolver, func(p *Project) { p.CUDA = "12" }},
+		{"python", "requires-python, <3.13", func(p *Project) { p.Allowed = "<3.13" }},
+		{"python=3.13.1=h1_0", "would have the build", asItIs},
+		{"libcxx=19=h1_0, python=3.13.0=h1_0", "python would be 3.13.1, not 3.13.0", asItIs},
+	} {
+		a := &author{T: t, dir: t.TempDir(), cache: t.TempDir()}
+		a.write(a.dir+"/e.yml", "dependencies: ["+c.list+"]")
+		p := a.step(".", "e.yml")
+		c.change(p)
+		p.list, _ = p.readList()
+		a.write(p.sharedPath(), string(a.releasedLock(p, "1")))
+		a.refusesStep(p, c.want)
+	}
+}
+
+func (a *author) refusesStep(p *Project, want string) {
+	a.Helper()
+	if err := p.LockInCache(a.Context(), nil); err == nil || !strings.Contains(err.Error(), want) {
+		a.Errorf("%s gives %v, want an error with %q", p.Bundle.Definition.Packages.From, err, want)
 	}
 }
 

@@ -4,10 +4,12 @@
 //   - solve.go: when a lock is renewed; keep.go: which versions stay
 //   - shared.go: the locks of scripts, in the cache; previous.go: their versions after an edit
 //   - machine.go: their C library and CUDA; extra.go: packages on top of such a lock
+//   - stated.go: whether such a lock has what the project states; buildsettings.go: uv's settings for builds
 //   - environment.go: which Python; resolve.go: which wheels
 //   - editable.go, layout.go, setupfiles.go: packages whose modules come from the job's copy
 //   - conda.go, wheels.go, compile.go: the two solvers; inspect.go: what a package contains; network.go: unreachable servers
-//   - uvlock.go, uvexport.go, pylock.go: the files that uv has locked; indexes.go: their order and logins
+//   - uvlock.go, uvexport.go, pylock.go, ownpylock.go: the files that a project has locked
+//   - indexes.go: their order and logins
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
 //   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go, micromamba.go:
 //     the programs
@@ -47,6 +49,7 @@ type Project struct {
 	// For LockInCache. All may be empty.
 	Root       string                // the top of the project that contains Dir
 	Python     string                // the version or specifier that the project states, such as "3.12" or ">=3.10"
+	Allowed    string                // the project's requires-python, if Python comes from another place
 	Lists      map[string][]byte     // lists that are only in memory, by their paths from Dir
 	Glibc      string                // the oldest C library of the sites; a new lock states only what its files need
 	CUDA       string                // of the drivers, if the job has GPUs
@@ -77,6 +80,7 @@ type Project struct {
 	keepsOnlyVersions bool           // of the locked packages, and not their builds
 	lastDownloadNote  time.Time
 	pylock            []pylockEntry // of list.UV, once uv has exported it
+	environments      []string      // markers of the platforms that a pylock.toml is for
 }
 
 // Update lets packages leave their locked versions.

@@ -179,8 +179,9 @@ func (p *Project) wheelOf(
 	if err := p.checkFolder(ctx, r); err != nil {
 		return pkg, err
 	}
+	mayReuse := !hasVariable(r.Source) && subdirectoryOf(r.Source) == "" && !p.readBuildSettings().isSet
 	for _, old := range p.locked(e.Platform) {
-		if old.Source == state.sent && !hasVariable(r.Source) && p.has(old.SHA256) {
+		if old.Source == state.sent && mayReuse && p.has(old.SHA256) {
 			return old, nil
 		}
 	}
@@ -194,10 +195,7 @@ func (p *Project) wheelOf(
 	if isFolder || repository.MatchString(address) {
 		pkg, err = p.build(ctx, e, wanted.LocalPath(address), forList)
 	} else {
-		c := choice{url: address, Package: packages.Package{File: fileName(address)}}
-		if err = p.download(ctx, &c); err == nil {
-			pkg, err = p.asWheel(ctx, e, c.Package)
-		}
+		pkg, err = p.wheelAt(ctx, e, address)
 	}
 	if err != nil {
 		return pkg, err
@@ -207,6 +205,18 @@ func (p *Project) wheelOf(
 		pkg.Source = state.sent
 	}
 	return pkg, err
+}
+
+// wheelAt is wheelOf for the URL of a wheel or an archive.
+func (p *Project) wheelAt(ctx context.Context, e *packages.Environment, address string) (packages.Package, error) {
+	c := choice{url: address, subdirectory: subdirectoryOf(address), Package: packages.Package{File: fileName(address)}}
+	if err := p.download(ctx, &c); err != nil {
+		return c.Package, err
+	}
+	if err := p.cutToSubdirectory(ctx, e, &c); err != nil {
+		return c.Package, err
+	}
+	return p.asWheel(ctx, e, c.Package)
 }
 
 var repository = lazyregexp.New(`^(git|hg|svn)\+`)
@@ -236,7 +246,7 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 	}
 	for _, old := range p.locked(e.Platform) {
 		isBuiltHere := old.Kind == packages.Wheel && old.Channel == fromLocal && old.Source == ""
-		if isBuiltHere && old.Name == pkg.Name && old.Version == pkg.Version && p.isBuiltFrom(old, pkg) {
+		if isBuiltHere && old.Name == pkg.Name && old.Version == pkg.Version && p.isBuiltFrom(old, pkg) && !p.readBuildSettings().isSet {
 			old.Build = ""
 			return old, nil
 		}

@@ -32,6 +32,12 @@ var runtimeLibrary = lazyregexp.New(`^lib(gcc|stdcxx|gfortran\d*|gomp)(-ng)?$`)
 // addBuilds adds what a site needs to build the archives of a finished draft. No package of the draft changes.
 func (p *Project) addBuilds(ctx context.Context, d *draft) error {
 	e := &d.Environment
+	settings := p.readBuildSettings()
+	for i, pkg := range e.Packages {
+		if pkg.Kind == packages.Archive {
+			e.Packages[i].Variables = settings.variablesOf(pkg.Name)
+		}
+	}
 	archives := e.Archives()
 	if archives == nil {
 		return nil
@@ -39,6 +45,9 @@ func (p *Project) addBuilds(ctx context.Context, d *draft) error {
 
 	specs := append(slices.Clone(compilers), "sysroot_"+e.Platform+"<="+min(e.Glibc, packages.DefaultGlibc)) // so that the lock fits further sites
 	for _, archive := range archives {
+		if err := settings.checkForSite(archive.Name, p.list.Pip); err != nil {
+			return err
+		}
 		wheels, err := p.buildWheels(ctx, e, archive)
 		if err != nil {
 			return fmt.Errorf("the build requirements of %s: %w", archive.File, err)
@@ -49,7 +58,7 @@ func (p *Project) addBuilds(ctx context.Context, d *draft) error {
 				return err
 			}
 		}
-		d.notef("%s %s has compiled code and no wheel, so the site builds it once, without your environment variables.", archive.Name, archive.Version)
+		d.notef("%s %s has compiled code and no wheel, so the site builds it once, without the variables of your shell.", archive.Name, archive.Version)
 	}
 	if err := p.addCompilers(ctx, e, specs); err != nil {
 		return fmt.Errorf("the compilers for %s: %w", archives[0].File, err)
@@ -97,6 +106,8 @@ func (p *Project) addCompilers(ctx context.Context, e *packages.Environment, spe
 // buildWheels returns the build requirements of an archive, in the cache.
 func (p *Project) buildWheels(ctx context.Context, e *packages.Environment, archive packages.Package) ([]packages.Package, error) {
 	lines, err := p.buildRequirements(ctx, e, archive)
+	settings := p.readBuildSettings()
+	lines = append(lines, settings.extraRequirements(archive.Name, e)...)
 	if err != nil || len(lines) == 0 {
 		return nil, err
 	}
@@ -108,7 +119,7 @@ func (p *Project) buildWheels(ctx context.Context, e *packages.Environment, arch
 	}
 
 	chosen, err := keeping(pins, func(pins []pin) ([]choice, error) {
-		var constraints []string
+		constraints := settings.constraints()
 		for _, pin := range pins {
 			constraints = append(constraints, pin.name+"=="+pin.version)
 		}
@@ -194,15 +205,20 @@ func (p *Project) buildRequirements(ctx context.Context, e *packages.Environment
 	if err := os.WriteFile(script, requiresScript, 0o600); err != nil {
 		return nil, err
 	}
+	needed := slices.Concat(system.Requires, p.readBuildSettings().extraRequirements(archive.Name, e))
 	stated := filepath.Join(dir, "stated.txt")
-	if err := os.WriteFile(stated, []byte(strings.Join(system.Requires, "\n")), 0o600); err != nil {
+	if err := os.WriteFile(stated, []byte(strings.Join(needed, "\n")), 0o600); err != nil {
 		return nil, err
 	}
 
 	answer := filepath.Join(dir, "answer.txt")
 	args := slices.Concat([]string{"run", "--no-project", "--isolated", "--python", p.tools.python}, p.tools.options,
 		[]string{"--with-requirements", fileURL(stated), script, source, answer, system.Backend}, system.Path)
-	if _, err := p.run(ctx, noCompilers, p.tools.uv, args...); err != nil {
+	env := slices.Clone(noCompilers)
+	for name, text := range archive.BuildVariables() {
+		env = append(env, name+"="+text)
+	}
+	if _, err := p.run(ctx, env, p.tools.uv, args...); err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}

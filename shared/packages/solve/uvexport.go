@@ -10,14 +10,16 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"consort/shared/packages/wanted"
 )
 
 // exported returns the packages of p.list.UV for all platforms, with absolute paths. It must be called after openTools.
 func (p *Project) exported(ctx context.Context) (entries []pylockEntry, err error) {
 	if p.pylock != nil {
 		return p.pylock, nil
+	}
+
+	if p.list.UV.IsPylock {
+		return p.ownEntries()
 	}
 
 	root, err := p.scratch()
@@ -77,14 +79,8 @@ func (p *Project) export(ctx context.Context, root string, options ...string) ([
 
 	entries, err := parsePylock(out)
 	for i := range entries {
+		entries[i].resolvePaths(dir)
 		for _, f := range entries[i].files() {
-			if strings.HasPrefix(f.URL, "file:") {
-				f.Path = filepath.FromSlash(wanted.LocalPath(f.URL))
-				f.URL = ""
-			}
-			if f.Path != "" && !filepath.IsAbs(f.Path) {
-				f.Path = filepath.Join(dir, f.Path)
-			}
 			if rest, isInCopy := strings.CutPrefix(f.Path, root); isInCopy && root != "" {
 				f.Path = filepath.VolumeName(file) + rest
 			}

@@ -22,6 +22,10 @@ func (r *resolution) addExported(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.checkEnvironments(ctx); err != nil {
+		return err
+	}
+
 	var wheels []choice
 	for _, entry := range entries {
 		got, err := r.getExported(ctx, entry)
@@ -46,12 +50,37 @@ func (r *resolution) addExported(ctx context.Context) error {
 	return nil
 }
 
-// exportedFor returns the entries whose markers are true for a target. uv evaluates each marker on an empty wheel.
+// exportedFor returns the entries whose markers are true for a target, with the files that uv's settings allow.
 func (p *Project) exportedFor(ctx context.Context, target python) ([]pylockEntry, error) {
-	entries, err := p.exported(ctx)
+	all, err := p.exported(ctx)
 	if err != nil {
 		return nil, err
 	}
+	var markers []string
+	for _, e := range all {
+		markers = append(markers, e.Marker)
+	}
+	holds, err := p.evaluate(ctx, target, markers)
+	if err != nil {
+		return nil, err
+	}
+
+	settings := p.readBuildSettings()
+	var entries []pylockEntry
+	for _, e := range all {
+		if !holds[e.Marker] {
+			continue
+		}
+		if err := settings.limitFiles(&e); err != nil {
+			return nil, err
+		}
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// evaluate returns the markers that are true for a target. uv evaluates each marker on an empty wheel.
+func (p *Project) evaluate(ctx context.Context, target python, markers []string) (map[string]bool, error) {
 	dir, err := p.scratch()
 	if err != nil {
 		return nil, err
@@ -60,31 +89,43 @@ func (p *Project) exportedFor(ctx context.Context, target python) ([]pylockEntry
 
 	var lines []string
 	names := map[string]string{} // by marker
-	for _, e := range entries {
-		if e.Marker == "" || names[e.Marker] != "" {
+	for _, marker := range markers {
+		if marker == "" || names[marker] != "" {
 			continue
 		}
-		names[e.Marker] = fmt.Sprint("marker", len(names))
-		wheel, err := distribution{Name: names[e.Marker], Version: "1"}.writeWheel(dir)
+		names[marker] = fmt.Sprint("marker", len(names))
+		wheel, err := distribution{Name: names[marker], Version: "1"}.writeWheel(dir)
 		if err != nil {
 			return nil, err
 		}
-		lines = append(lines, names[e.Marker]+" @ "+fileURL(wheel)+" ; "+e.Marker)
+		lines = append(lines, names[marker]+" @ "+fileURL(wheel)+" ; "+marker)
 	}
+	holds := map[string]bool{"": true}
 	if lines == nil {
-		return entries, nil
+		return holds, nil
 	}
 
 	out, err := p.compile(ctx, target, lines, nil, "--no-deps", "--no-config", "--no-annotate", "--offline")
 	holding := strings.Fields(string(out))
-	return slices.DeleteFunc(slices.Clone(entries), func(e pylockEntry) bool {
-		return e.Marker != "" && !slices.Contains(holding, names[e.Marker])
-	}), err
+	for marker, name := range names {
+		holds[marker] = slices.Contains(holding, name)
+	}
+	return holds, err
+}
+
+// checkEnvironments refuses a lock file that is only for other platforms, because it lacks the packages of Linux.
+func (r *resolution) checkEnvironments(ctx context.Context) error {
+	holds, err := r.evaluate(ctx, r.target, r.environments)
+	if err != nil || len(r.environments) == 0 || slices.ContainsFunc(r.environments, func(m string) bool { return holds[m] }) {
+		return err
+	}
+	return &conflict{fmt.Sprintf("the environments in %s are %s, and do not include %s; lock the project for Linux too",
+		r.list.UV.Lock, strings.Join(r.environments, ", "), r.target)}
 }
 
 // getExported brings the file of an entry into the cache.
 func (r *resolution) getExported(ctx context.Context, entry pylockEntry) ([]choice, error) {
-	if local := cmp.Or(entry.Directory.Path, entry.Archive.Path); local != "" {
+	if local := cmp.Or(entry.Directory.Path, entry.Archive.Path); local != "" && entry.Archive.Subdirectory == "" {
 		pkg, err := r.wheelOf(ctx, &r.draft.Environment, r.requirementFor(entry.Name, local))
 		if err == nil && entry.Directory.Path == "" && strings.HasSuffix(local, ".whl") && r.target.rank(pkg.File) == 0 {
 			err = &conflict{fmt.Sprintf("%s is not compatible with %s; %s", pkg.File, r.target, r.compiledAdvice())}
@@ -211,51 +252,22 @@ func (p *Project) fetchExported(
 	return slices.DeleteFunc(missing, func(pkg packages.Package) bool { return p.has(pkg.SHA256) }), nil
 }
 
-// newMark ends the name of an empty file next to a cached lock that was not made by a release without UVProject.
-const newMark = ".new"
-
 // pathWithUV returns the place of the list's lock in the cache, given the place for its entries alone. The entries do
-// not show uv's settings, or the files that uv has locked, so these have a lock of their own. But earlier releases have
-// only solved the entries, and their lock stays in use until uv's files change.
-func (p *Project) pathWithUV(ofEntries string) (string, error) {
-	project := p.list.UV
+// not show uv's settings, or the files that uv has locked, so these have a lock of their own.
+func (p *Project) pathWithUV(ofEntries string) string {
 	settings := p.solverSettings()
-	isPlain := project == nil && (settings == nil || len(p.list.Pip) == 0)
-	if isPlain && exists(ofEntries) {
-		return ofEntries, nil
+	project := p.list.UV
+	if project == nil && (settings == nil || len(p.list.Pip) == 0) {
+		return ofEntries
 	}
-	if isPlain {
-		return ofEntries, writeInCache(ofEntries+newMark, "")
-	}
-
-	file, lock := p.realPath(p.Bundle.Definition.Packages.From), ""
-	state := packages.Fingerprint(settings)
-	own := p.cachedLock([]any{filepath.Base(ofEntries), state})
-	if project != nil {
-		file, lock = p.uvPaths()
-		sum, _, _ := hashFile(lock) // a script may have none
-		state = packages.Fingerprint([]any{sum, project.Settings, settings})
-		own = p.cachedLock([]any{filepath.Base(ofEntries), file, state, project.Options})
-	}
-	earlier := readLock(ofEntries)
-	if p.update != nil || exists(own) || earlier == nil || exists(ofEntries+newMark) {
-		return own, nil
+	if project == nil {
+		return p.cachedLock([]any{filepath.Base(ofEntries), packages.Fingerprint(settings)})
 	}
 
-	firstSeen := ofEntries + "." + packages.Fingerprint(file)
-	if seen, err := os.ReadFile(firstSeen); err == nil && string(seen) != state {
-		return own, nil
-	}
-	text, _ := os.ReadFile(lock)
-	for _, pkg := range earlier.All() {
-		isOther := !strings.Contains(string(text), pkg.SHA256) && !strings.Contains(string(text), `path = "`+pkg.File)
-		if pkg.Channel == fromIndex && isOther && len(text) > 0 {
-			p.warnf("Warning: the existing lock file is kept, although its %s is not in %s. To use the files of %[2]s, "+
-				"add --update-packages.", pkg.File, project.Lock)
-			break
-		}
-	}
-	return ofEntries, writeInCache(firstSeen, state)
+	file, lock := p.uvPaths()
+	sum, _, _ := hashFile(lock) // a script may have none
+	state := packages.Fingerprint([]any{sum, project.Settings, settings})
+	return p.cachedLock([]any{filepath.Base(ofEntries), file, state, project.Options})
 }
 
 func writeInCache(path, text string) error {

@@ -175,7 +175,7 @@ func TestOnlyListedArchivesAreOfIndex(t *testing.T) {
 	}
 }
 
-func TestEarlierLockStaysUntilUVLockChanges(t *testing.T) {
+func TestLockOfUVWinsOverCachedLock(t *testing.T) {
 	t.Setenv("PATH", "")
 	t.Setenv("MAMBA_EXE", "")
 	t.Setenv(mirrorVariable, "file:///nowhere")
@@ -187,11 +187,15 @@ func TestEarlierLockStaysUntilUVLockChanges(t *testing.T) {
 	p.list, _ = p.readList()
 	a.write(p.sharedPath(), string(earlier))
 
-	if got, _ := a.lockStep(p); !bytes.Equal(got, earlier) {
-		t.Errorf("got %s, want the earlier lock", got)
+	a.refusesStep(p, "Install micromamba")
+
+	sweep := a.step(".", "fit.py")
+	lock, _ := packages.ParseLock(earlier)
+	if err := p.useLock(lock); err != nil {
+		t.Fatal(err)
 	}
-	a.write(a.dir+"/fit.py.lock", "version = 1\nrevision = 3")
-	if path, err := p.pathWithUV(p.sharedPath()); err != nil || path == p.sharedPath() {
-		t.Errorf("got %s (%v), want another lock after a change of fit.py.lock", path, err)
+	sweep.Earlier = p.Bundle
+	if got, _ := a.lockStep(sweep); !bytes.Equal(got, earlier) {
+		t.Errorf("a stored sweep has %s, want its earlier lock", got)
 	}
 }

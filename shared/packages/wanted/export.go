@@ -22,6 +22,7 @@ type UVProject struct {
 	File     string
 	Lock     string // empty for a script without a lock file
 	IsScript bool
+	IsPylock bool     // File and Lock are a pylock.toml, which needs no export
 	Options  []string // of "uv export"
 	Settings string   // a fingerprint of what uv reads in a pyproject.toml
 }

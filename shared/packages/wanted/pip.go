@@ -25,7 +25,8 @@ var (
 	bySource = lazyregexp.New(`^(?:[\w.-]+\s*(\[[^]]*\])?\s*@\s*)?([^;]+?)(\[[^]]*\])?\s*(;.*)?$`)
 	isSource = lazyregexp.New(`^\.|[/\\]|\.(whl|zip|tar\.gz)$`)
 	// ofPip matches packages that conda installs with pip.
-	ofPip = lazyregexp.New(`^(pip|setuptools|wheel|packaging)\s*[<>=!~][<>=!~\d.,*\s]+$`)
+	ofPip             = lazyregexp.New(`^(pip|setuptools|wheel|packaging)\s*[<>=!~][<>=!~\d.,*\s]+$`)
+	localSubdirectory = lazyregexp.New(`^file:.*[#&]subdirectory=`)
 	// buildFolder matches what "pip freeze" prints for a conda package.
 	buildFolder = lazyregexp.New(`^file://.*/work(/dist/.*)?$`)
 )
@@ -70,6 +71,8 @@ func (r *reader) addPip(at place, text string, into *[]Requirement) {
 	case source != nil && buildFolder.MatchString(source[2]) && r.lacks(LocalPath(source[2])):
 		r.refuse(at, "%s points to the temporary directory in which conda built the package; create the "+
 			"requirements file again with: pip list --format=freeze", name)
+	case source != nil && localSubdirectory.MatchString(source[2]):
+		r.refuse(at, "#subdirectory is not supported for a local file; give the path of the package's own directory")
 	case source != nil && isSource.MatchString(source[2]) && into == &r.Pip:
 		req.Source, req.Text = at.resolve(LocalPath(source[2])), source[1]+source[3]+source[4]
 		*into = append(*into, req)

@@ -24,21 +24,20 @@ const NoPackages = "none"
 // dependencies is what a Script knows about them.
 type dependencies struct {
 	project  lists.Project
-	plans    []plan // that have not failed, the best one first
-	fallback plan
+	chosen   plan           // for a new job
+	others   []lists.Source // that the chosen one has won over; a stored sweep can have them
+	literal  string         // the list that the command has without a search of the project
 	used     plan           // by the latest definition
-	failed   []string       // the files of the other plans
 	lock     *packages.Lock // of the latest definition; may be nil
-	hasList  bool           // the search has found one
-	needless []plan         // that the search has found for another language; a stored sweep can have them
+	needless bool           // the search has found a list for another language
 }
 
 // plan is one way to give a job its dependencies. Without a File, the job uses what the site has installed.
 type plan struct {
 	lists.Source
-	// isFallback means that the command is taken literally: "uv run" stays, and only the list chooses the Python. Such
-	// commands worked before Consort looked at the whole project, and must keep working.
-	isFallback bool
+	// isLiteral means that "uv run" stays in the command, and that only the list chooses the Python. With a File, only a
+	// stored sweep has such a plan.
+	isLiteral bool
 }
 
 // checkImage also keeps the image out of the folder, because it travels as a package.
@@ -61,13 +60,13 @@ func (s *Script) checkImage(context.Context) error {
 	return nil
 }
 
-// findDependencies makes the plans. It starts no program.
+// findDependencies makes the plan. It starts no program.
 func (s *Script) findDependencies(context.Context) error {
 	d := &s.dependencies
 	d.project = lists.Project{
 		Dir: s.Origin.Here, Searched: s.searchedDirs(), Platform: cmp.Or(s.platform, packages.X86), Notef: s.Notef,
 	}
-	d.fallback.isFallback = true
+	d.chosen.isLiteral = true
 	s.recordLists()
 
 	var err error
@@ -81,29 +80,16 @@ func (s *Script) findDependencies(context.Context) error {
 	case s.Packages != "":
 		return s.planNamedList()
 	case s.whyNoList() == "":
-		d.fallback.Source = lists.Plain(d.project.Adjacent(s.main))
-		d.add(s.searchList())
-		s.warnOfUnusedLock()
+		d.literal = d.project.Adjacent(s.main)
+		d.choose(s.searchList())
 	}
-	d.plans = append(d.plans, d.fallback)
 	return nil
 }
 
-func (s *Script) warnOfUnusedLock() {
-	d := &s.dependencies
-	if !d.hasList {
-		return
-	}
-	if lock := d.project.UVLockNextTo(d.plans[0].File); lock != "" {
-		s.Warnf("Warning: the job gets the packages of %s, not the versions in %s. To use those versions, add "+
-			"--packages %s.", d.plans[0].File, lock, shellword.Quote(lock))
-	}
-}
-
-func (d *dependencies) add(sources []lists.Source) {
-	for _, source := range sources {
-		d.plans = append(d.plans, plan{Source: source})
-		d.hasList = source.File != ""
+func (d *dependencies) choose(sources []lists.Source) {
+	if len(sources) > 0 {
+		d.chosen = plan{Source: sources[0]}
+		d.others = sources[1:]
 	}
 }
 
@@ -112,18 +98,17 @@ func (s *Script) planNamedList() error {
 	file := s.relative(config.ExpandHome(s.Packages))
 	switch {
 	case s.isFile(file):
-		d.add(d.project.Sources(file))
+		d.choose(d.project.Sources(file))
 	case s.Packages == lists.Current.File:
-		d.add([]lists.Source{lists.Current})
+		d.choose([]lists.Source{lists.Current})
 	default:
 		return fmt.Errorf("--packages %s: there is no such file; give a dependency list such as requirements.txt, "+
 			"or the word %s or %s",
 			s.Packages, lists.Current.File, NoPackages)
 	}
 
-	if d.plans[0].Source == lists.Plain(file) {
-		d.fallback.Source = lists.Plain(file)
-		d.plans = append(d.plans, d.fallback)
+	if d.chosen.Source == lists.Plain(file) {
+		d.literal = file
 	}
 	return nil
 }
@@ -141,7 +126,7 @@ func (s *Script) whyNoList() string {
 
 func (s *Script) searchList() []lists.Source {
 	project := &s.dependencies.project
-	adjacent := s.dependencies.fallback.File
+	adjacent := s.dependencies.literal
 	if adjacent != "" && adjacent == s.main {
 		return []lists.Source{lists.Plain(adjacent)}
 	}
@@ -156,9 +141,8 @@ func (s *Script) searchList() []lists.Source {
 	}
 	sources := project.Search()
 	if s.hasNoUseFor(sources) && !s.IsRepeatable { // the digest of an earlier job includes the packages
-		for _, source := range sources {
-			s.dependencies.needless = append(s.dependencies.needless, plan{Source: source})
-		}
+		s.dependencies.needless = true
+		s.dependencies.others = sources
 		return nil
 	}
 	if sources != nil {
@@ -175,35 +159,19 @@ func (s *Script) runsPython() bool {
 	return isPythonFile || isPython.MatchString(s.argv[0]) || s.dependencies.project.Launcher.Tool != ""
 }
 
-// Project returns the definition with its lock, by the best plan that works.
+// Project returns the definition with its lock.
 func (s *Script) Project(ctx context.Context, update *solve.Update) (*solve.Project, error) {
 	if err := s.obeyDirectives(); err != nil {
 		return nil, err
 	}
+	if err := s.checkLogins(); err != nil {
+		return nil, err
+	}
 
-	d := &s.dependencies
 	if earlier, isKept := s.earlierPlan(); isKept {
 		return s.follow(ctx, earlier, update)
 	}
-
-	var first error
-	for i, next := range d.plans {
-		project, err := s.follow(ctx, next, update)
-		if err == nil {
-			s.warnOfFailure(d.plans[0], first)
-			d.plans = d.plans[i:]
-			return project, nil
-		}
-
-		first = cmp.Or(first, err)
-		d.failed = append(d.failed, next.Files()...)
-		_, isOfList := errors.AsType[*listError](err)
-		isRequired := next.Source == d.fallback.Source
-		if ctx.Err() != nil || !isOfList || isRequired {
-			return nil, cmp.Or(ctx.Err(), err)
-		}
-	}
-	return nil, first
+	return s.follow(ctx, s.dependencies.chosen, update)
 }
 
 // earlierPlan returns the plan of the stored sweep, unless the command or the project has another list by now.
@@ -215,24 +183,22 @@ func (s *Script) earlierPlan() (_ plan, isKept bool) {
 	d := &s.dependencies
 	earlier := s.Earlier.Definition
 	from := cmp.Or(earlier.Packages, new(packages.Table)).From
-	if i := slices.IndexFunc(d.needless, func(p plan) bool { return p.File == from }); i >= 0 {
-		return d.needless[i], true
-	}
-
 	hasLauncher := earlier.Run.Command[0].List[0] == d.project.Launcher.Tool
-	found := slices.IndexFunc(d.plans, func(p plan) bool { return p.File == from && !p.isFallback })
+	other := slices.IndexFunc(d.others, func(source lists.Source) bool { return source.File == from })
 	var kept plan
 	switch {
-	case found >= 0 && !hasLauncher:
-		kept = d.plans[found]
+	case d.chosen.File == from && !hasLauncher:
+		kept = d.chosen
+	case other >= 0 && !hasLauncher:
+		kept = plan{Source: d.others[other]}
 	case s.isLiteralList(from):
-		kept = plan{Source: lists.Plain(from), isFallback: true}
+		kept = plan{Source: lists.Plain(from), isLiteral: true}
 	default:
 		return plan{}, false
 	}
 
-	if len(d.plans) > 0 && d.plans[0].File != from {
-		s.Notef("The sweep was created without %s, and continues without it. To use that file, add --again.", d.plans[0].File)
+	if d.chosen.File != "" && d.chosen.File != from {
+		s.Notef("The sweep was created without %s, and continues without it. To use that file, add --again.", d.chosen.File)
 	}
 	return kept, true
 }
@@ -243,28 +209,7 @@ func (s *Script) isLiteralList(file string) bool {
 	if namesList && file == "" {
 		return false
 	}
-	return file == s.dependencies.fallback.File
-}
-
-// usesNewList reports whether only the search of the whole project has found the list of the latest definition.
-func (s *Script) usesNewList() bool {
-	return s.Packages == "" && s.dependencies.used.Source != s.dependencies.fallback.Source
-}
-
-// LeaveOutNewPackages gives up a list that only the search of the whole project has found, because the command may work
-// without it. It reports whether the next Project differs.
-func (s *Script) LeaveOutNewPackages(why string) bool {
-	d := &s.dependencies
-	if !s.usesNewList() {
-		return false
-	}
-
-	failed := d.used
-	d.failed = append(d.failed, failed.Files()...)
-	d.plans = []plan{d.fallback}
-	d.used = d.fallback
-	s.warnOfFailure(failed, &listError{cause: errors.New(why)})
-	return true
+	return file == s.dependencies.literal
 }
 
 // searchedDirs returns the script's directory, the working directory, and those above them in the project. A directory

@@ -12,6 +12,7 @@ import (
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/shared/definition"
+	"consort/shared/packages"
 	"consort/shared/userapi"
 )
 
@@ -66,6 +67,15 @@ func TestWhichListIsChosen(t *testing.T) {
 		{"a.py", "requirements.txt|pyproject.toml", "../requirements.txt"},
 		{"a.py", "requirements.txt|scripts/pyproject.toml", "pyproject.toml"},
 		{"a.py", "requirements.txt=# none|pyproject.toml|uv.lock", "../uv.lock"},
+		{"a.py", "requirements.txt|pyproject.toml|uv.lock|pylock.toml", "../uv.lock"},
+		{"a.py", "scripts/requirements.txt|scripts/pixi.toml|scripts/pixi.lock", "pixi.lock"},
+		{"a.py", "requirements.txt|pyproject.toml=project.name='new'|uv.lock", "../requirements.txt"},
+		{"a.py", "scripts/requirements.txt|pyproject.toml|uv.lock", "requirements.txt"},
+		{"a.py", "scripts/requirements.txt|scripts/pylock.toml", "pylock.toml"},
+		{"a.py", "pylock.toml", "../pylock.toml"},
+		{"a.py", "pylock.toml|pyproject.toml", "../pylock.toml"},
+		{"a.py", "pylock.toml|environment.yml", "../environment.yml"},
+		{"a.py", "pylock.toml|requirements.txt|environment.yml=dependencies: [python]", "../pylock.toml"},
 		{"a.py", "pyproject.toml=[tool.ruff]", ""},
 		{"a.py", "pyproject.toml=[tool.ruff]|setup.py=import setuptools; install_requires", "../setup.py"},
 		{"a.py", "setup.py=import setuptools|binder/environment.yml", "../binder/environment.yml"},
@@ -88,17 +98,8 @@ func TestWhichListIsChosen(t *testing.T) {
 		{"pixi run a.py", "environment.yml|pixi.toml", "../pixi.toml"},
 	} {
 		s, _ := readWithLists(t, Command{Words: strings.Fields(c.line)}, strings.Split(c.files, "|")...)
-		if got := s.dependencies.plans[0].File; got != c.want {
+		if got := s.dependencies.chosen.File; got != c.want {
 			t.Errorf("%s with %q uses %q, want %q", c.line, c.files, got, c.want)
-		}
-	}
-}
-
-func TestUnusedLockOfUV(t *testing.T) {
-	for line, want := range map[string]bool{"a.py": true, "uv run a.py": false} {
-		_, notes := readWithLists(t, Command{Words: strings.Fields(line)}, "requirements.txt", "pyproject.toml", "uv.lock")
-		if strings.Contains(notes.String(), "--packages ../uv.lock") != want {
-			t.Errorf("%s prints %q, want a warning about uv.lock: %t", line, notes, want)
 		}
 	}
 }
@@ -112,7 +113,7 @@ func definitionOf(t *testing.T, s *Script) *definition.Bundle {
 	return project.Bundle
 }
 
-func TestCommandWorksWithoutNewList(t *testing.T) {
+func TestCommandWithoutList(t *testing.T) {
 	ownSite := &Account{Sites: []userapi.Site{{Name: "tycho.ada"}}}
 	for _, c := range []struct {
 		Command
@@ -120,10 +121,6 @@ func TestCommandWorksWithoutNewList(t *testing.T) {
 	}{
 		{Command{}, "README", "add --packages current"},
 		{Command{}, "Pipfile", "Not used: ../Pipfile"},
-		{Command{}, "requirements.txt", "Install micromamba by hand"},
-		{Command{}, "pixi.toml", "install pixi"},
-		{Command{}, "pyproject.toml=\n[project", "pyproject.toml:2"},
-		{Command{Words: []string{"uv", "run", "a.py"}}, "pyproject.toml", "../pyproject.toml cannot be used"},
 		{Command{Words: []string{"uv", "run", "--isolated", "a.py"}}, "README", "needs uv to be installed at the site"},
 		{Command{Software: []string{"casa"}}, "pyproject.toml", "Not used: ../pyproject.toml"},
 		{Command{Words: []string{"make"}, Account: ownSite}, "pyproject.toml", "No dependency list was chosen"},
@@ -138,6 +135,38 @@ func TestCommandWorksWithoutNewList(t *testing.T) {
 		s, _ = readWithLists(t, c.Command, c.file)
 		if got.Digest != definitionOf(t, s).Digest {
 			t.Errorf("with %s, want the definition of --packages none", c.file)
+		}
+	}
+}
+
+func TestFoundListFails(t *testing.T) {
+	for files, want := range map[string]string{
+		"requirements.txt":          "Install micromamba by hand",
+		"pixi.toml":                 "install pixi",
+		"pyproject.toml=\n[project": "pyproject.toml:2",
+		"requirements.txt|pylock.toml=lock-version='2.0'":   "reads only version 1",
+		"requirements.txt|.python-version=3.13t":            `asks for "3.13t"`,
+		"requirements.txt=a @ file:///a.zip#subdirectory=b": "#subdirectory is not supported",
+	} {
+		s, _ := readWithLists(t, Command{}, strings.Split(files, "|")...)
+		_, err := s.Project(t.Context(), nil)
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || !strings.Contains(text, "--packages none") {
+			t.Errorf("%s gives %q, want %q and --packages none", files, text, want)
+		}
+	}
+}
+
+func TestSweepKeepsListThatHasLost(t *testing.T) {
+	for stored, files := range map[string]string{
+		"../requirements.txt": "requirements.txt|pyproject.toml|uv.lock",
+		"../pyproject.toml":   "pyproject.toml|uv.lock",
+		"../environment.yml":  "environment.yml|scripts/pylock.toml",
+	} {
+		s, notes := readWithLists(t, Command{}, strings.Split(files, "|")...)
+		s.Earlier = &definition.Bundle{Definition: &definition.Definition{Packages: &packages.Table{From: stored}}}
+		s.Earlier.Definition.Run.Command = []definition.Element{{List: []string{"python3"}}}
+		if kept, _ := s.earlierPlan(); kept.File != stored || kept.isLiteral || !strings.Contains(notes.String(), "--again") {
+			t.Errorf("with %s, got the plan %+v and %q, want %s and a note", files, kept, notes, stored)
 		}
 	}
 }
@@ -168,19 +197,6 @@ func TestSweepKeepsItsDependencies(t *testing.T) {
 	}
 }
 
-func TestOnlyNewListIsLeftOut(t *testing.T) {
-	for file, want := range map[string]bool{"requirements.txt": true, "scripts/requirements.txt": false} {
-		s, notes := readWithLists(t, Command{}, file)
-		s.dependencies.used = s.dependencies.plans[0]
-		if got := s.LeaveOutNewPackages("no room"); got != want || strings.Contains(notes.String(), "no room") != want {
-			t.Errorf("%s is left out: %t, want %t, and a warning only then:\n%s", file, got, want, notes)
-		}
-		if want && definitionOf(t, s).Definition.Packages != nil {
-			t.Errorf("want no packages after %s was left out", file)
-		}
-	}
-}
-
 func TestImageIsNoFileOfTheFolder(t *testing.T) {
 	image := "scripts/x.sif=" + strings.Repeat(" ", 32) + "SIF_MAGIC\x0001\x0002"
 	s, _ := readWithLists(t, Command{Image: "x.sif"}, image, "scripts/requirements.txt")
@@ -206,7 +222,7 @@ func TestListsAreNotDelivered(t *testing.T) {
 
 func TestMessagesAboutLists(t *testing.T) {
 	s, notes := readWithLists(t, Command{}, "requirements.txt=-e .", "pyproject.toml")
-	s.dependencies.used = s.dependencies.plans[0]
+	s.dependencies.used = s.dependencies.chosen
 	list, err := s.readList(t.Context(), s.dependencies.used)
 	if err != nil {
 		t.Fatal(err)
@@ -220,17 +236,11 @@ func TestMessagesAboutLists(t *testing.T) {
 	if strings.Contains(notes.String(), "Not used") || !strings.Contains(notes.String(), "--packages none") {
 		t.Errorf("got %q, want no unused list, and --packages none", notes)
 	}
-
-	s, notes = readWithLists(t, Command{}, "requirements.txt")
-	definitionOf(t, s)
-	if strings.Contains(notes.String(), "Not used") || !strings.Contains(notes.String(), "cannot be used") {
-		t.Errorf("got %q, want the list as failed, and not as unused", notes)
-	}
 }
 
 func TestUnusedSetupIsNoNews(t *testing.T) {
 	s, notes := readWithLists(t, Command{}, "requirements.txt=numpy", "setup.py=import setuptools")
-	s.dependencies.used = s.dependencies.plans[0]
+	s.dependencies.used = s.dependencies.chosen
 	list, err := s.readList(t.Context(), s.dependencies.used)
 	if err != nil {
 		t.Fatal(err)
@@ -243,7 +253,7 @@ func TestUnusedSetupIsNoNews(t *testing.T) {
 
 func TestHeaderLeavesNoListUnused(t *testing.T) {
 	s, notes := readWithLists(t, Command{}, "environment.yml", "scripts/a.py=# /// script\n# dependencies = [\"numpy\"]\n# ///\n")
-	s.dependencies.used = s.dependencies.plans[0]
+	s.dependencies.used = s.dependencies.chosen
 	list, err := s.readList(t.Context(), s.dependencies.used)
 	if err != nil {
 		t.Fatal(err)
@@ -257,7 +267,7 @@ func TestHeaderLeavesNoListUnused(t *testing.T) {
 
 func TestListInUseIsNotAddable(t *testing.T) {
 	s, _ := readWithLists(t, Command{}, "environment.yml", "notes.txt=x")
-	s.dependencies.used = s.dependencies.plans[0]
+	s.dependencies.used = s.dependencies.chosen
 	if got := strings.Join(s.Addable(), " "); got != "../notes.txt" {
 		t.Errorf("got %q, want only ../notes.txt", got)
 	}

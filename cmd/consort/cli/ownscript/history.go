@@ -55,7 +55,7 @@ func (s *Script) dependencyFiles() (paths []string) {
 	if s.Image != "" {
 		return []string{s.Image}
 	}
-	for _, file := range slices.Concat(s.dependencies.used.Files(), s.dependencies.failed) {
+	for _, file := range s.dependencies.used.Files() {
 		if s.isFile(file) {
 			paths = append(paths, s.dependencies.project.References(file)...)
 		}

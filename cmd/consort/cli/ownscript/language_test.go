@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/shared/definition"
 	"consort/shared/packages"
 )
@@ -26,7 +27,7 @@ func TestListForAnotherLanguage(t *testing.T) {
 	} {
 		command := Command{Words: strings.Fields(c.line), IsRepeatable: c.isRepeatable}
 		s, _ := readWithLists(t, command, "scripts/plot.R="+c.script, c.list)
-		if got := s.dependencies.plans[0].File; got != c.want {
+		if got := s.dependencies.chosen.File; got != c.want {
 			t.Errorf("%+v: got the list %q, want %q", c, got, c.want)
 		}
 	}
@@ -57,7 +58,7 @@ func TestPlanOfStoredSweep(t *testing.T) {
 		{"a list that was turned off", NoPackages, "requirements.txt", false},
 	} {
 		s, _ := readWithLists(t, Command{Packages: c.option}, "scripts/requirements.txt")
-		s.dependencies.plans = nil
+		s.dependencies.chosen = plan{Source: lists.Plain("new.txt")}
 		stored := &definition.Definition{Packages: &packages.Table{From: c.stored}}
 		stored.Run.Command = []definition.Element{{List: []string{"python3"}}}
 		s.Earlier = &definition.Bundle{Definition: stored}

@@ -1,7 +1,6 @@
 package ownscript
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -28,31 +27,10 @@ func (e *listError) Error() string {
 	return fmt.Sprintf("%s: %v\nTo use only the software installed at a site, add --software NAME or --packages %s", what, e.cause, NoPackages)
 }
 
-func (s *Script) warnOfFailure(failed plan, err error) {
-	failure, hasFailed := errors.AsType[*listError](err)
-	if !hasFailed {
-		return
-	}
-
-	cause, _, _ := strings.Cut(failure.cause.Error(), "\n")
-	if strings.HasSuffix(cause, ":") { // the message of a build follows
-		cause += " see above"
-	}
-	if used := s.dependencies.used.File; used != "" {
-		s.Insistf("Warning: the job gets the dependencies in %s, because %s cannot be used: %v", used, failed.File, failure.cause)
-		s.Origin.UnusedList = fmt.Sprintf("the job got the dependencies in %s, because %s could not be used: %s", used, failed.File, cause)
-		return
-	}
-	s.Insistf("Warning: the dependencies in %s cannot be used: %v", failed.File, failure.cause)
-	s.Insistf("The job runs with the software that the site has installed. To skip the dependency list next "+
-		"time, add --packages %s.", NoPackages)
-	s.Origin.UnusedList = fmt.Sprintf("the job got the site's software, because %s could not be used: %s", failed.File, cause)
-}
-
 // reportLists says which files a definition has used, and which it has not.
 func (s *Script) reportLists(list *lists.List) {
 	used := list.Files
-	explained := slices.Concat(used, s.dependencies.failed)
+	explained := slices.Clone(used)
 	for _, dir := range lists.LocalPackages(list.List) {
 		for _, name := range project.PackageManifests {
 			explained = append(explained, path.Join(s.relative(dir), name))
@@ -84,9 +62,9 @@ func (s *Script) reportLists(list *lists.List) {
 		}
 	case s.whyNoList() != "":
 		advice = "The reason is that " + s.whyNoList() + ". To install dependencies as well, add --packages FILE."
-	case d.needless != nil:
+	case d.needless:
 		advice = "The script does not call Python. To install the list anyway, add --packages FILE."
-	case d.hasList: // a warning explains why the job lacks it
+	case d.chosen.File != "": // a note says that the sweep continues without it
 	case len(unused) > 0:
 		s.Say(news.Aside("No dependency list was chosen, so " + withoutList))
 	default:
@@ -98,7 +76,7 @@ func (s *Script) reportLists(list *lists.List) {
 		topic.IsDetail = slices.Contains(used, s.main) // the script's own header leaves no doubt
 		s.Say(topic)
 	}
-	isNewlyFound := used != nil && s.Packages == "" && d.fallback.File == ""
+	isNewlyFound := used != nil && s.Packages == "" && d.literal == ""
 	if isNewlyFound && s.mayUseLogin() {
 		s.Say(news.Aside("To use the login environment of your site instead, add --packages " + NoPackages + "."))
 	}
@@ -119,7 +97,7 @@ func (s *Script) AdviseOnList(isProgram bool) {
 	case isList:
 		s.Insistf("The job ran with the dependencies in %s. Add the missing package there, or use the site's "+
 			"software with --packages %s.", file, NoPackages)
-	case file == "" && s.Image == "" && s.whyNoList() == "" && !s.dependencies.hasList:
+	case file == "" && s.Image == "" && s.whyNoList() == "" && s.dependencies.chosen.File == "":
 		s.Insistf("The job ran with the site's software. List the missing package in requirements.txt or " +
 			"environment.yml, or give the job your active environment with --packages current.")
 	}

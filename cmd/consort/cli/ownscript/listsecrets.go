@@ -2,6 +2,7 @@ package ownscript
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,22 +13,50 @@ import (
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/lazyregexp"
+	"consort/shared/shellword"
 	"consort/shared/study"
 )
 
-// warnOfKeys names the uploaded lists that have the login of an index or a channel.
+// uploadedLists returns the texts of the uploaded files that can name an index or a channel, by their paths.
+func (s *Script) uploadedLists() map[string][]byte {
+	texts := map[string][]byte{}
+	for p, f := range s.files.All() {
+		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || isInstallerConfig(p)
+		if namesIndexes && f.Info.Size() <= study.MaxSearchedFile {
+			texts[p], _ = os.ReadFile(s.local(p)) // a directory has none
+		}
+	}
+	return texts
+}
+
+// passwordInURL does not match a variable or a placeholder in the place of the password.
+var passwordInURL = lazyregexp.New(`\bhttps?://[^/\s:@"']*:[^/\s@"'$<{*][^/\s@"']*@`)
+
+// checkLogins refuses to store a list with a password. A stored sweep already has its lists.
+func (s *Script) checkLogins() error {
+	if s.Earlier != nil {
+		return nil
+	}
+	texts := s.uploadedLists()
+	for _, p := range slices.Sorted(maps.Keys(texts)) {
+		if passwordInURL.Match(texts[p]) {
+			return fmt.Errorf("%s has a password in a URL, and would be stored on the server. Move the login to ~/.netrc, "+
+				"or add --without %s: the job still gets the packages of a list that is not uploaded", p, shellword.Quote(p))
+		}
+	}
+	return nil
+}
+
+// warnOfKeys names the uploaded lists that may have the key of an index or a channel.
 func (s *Script) warnOfKeys(context.Context) error {
 	var exposed, withToken []string
 	tokens := s.tokensOfIndexes()
-	for p, f := range s.files.All() {
-		namesIndexes := s.Origin.Lists[strings.ToLower(p)] || isInstallerConfig(p)
-		if f.Info.Size() > study.MaxSearchedFile || !namesIndexes {
-			continue
-		}
-		content, _ := os.ReadFile(s.local(p)) // a directory has none
-		if study.FileHasKeys(content) {
+	for p, content := range s.uploadedLists() {
+		switch {
+		case passwordInURL.Match(content): // see checkLogins
+		case study.FileHasKeys(content):
 			exposed = append(exposed, p)
-		} else if slices.ContainsFunc(tokens, func(token string) bool { return strings.Contains(string(content), token) }) {
+		case slices.ContainsFunc(tokens, func(token string) bool { return strings.Contains(string(content), token) }):
 			withToken = append(withToken, p)
 		}
 	}
@@ -75,24 +104,30 @@ func isInstallerConfig(p string) bool {
 	return false
 }
 
-// variablesOf returns the variables of a list, unless its file may be private.
-func (s *Script) variablesOf(ctx context.Context, list *lists.List) map[string]string {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(list.Variables)), func(name string) bool {
-		_, isGiven := s.variables[name]
-		return isGiven || slices.Contains(s.SecretNames, name) || name == pythonPathName && s.namesPythonPath
-	})
+// givesVariable reports whether the command itself sets a variable.
+func (s *Script) givesVariable(name string) bool {
+	_, isGiven := s.variables[name]
+	return isGiven || slices.Contains(s.SecretNames, name) || name == pythonPathName && s.namesPythonPath
+}
+
+// variablesOf returns the variables of a list. It refuses those of a file that may be private.
+func (s *Script) variablesOf(ctx context.Context, list *lists.List) (map[string]string, error) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(list.Variables)), s.givesVariable)
 	if len(names) == 0 {
-		return nil
+		return nil, nil
 	}
 
 	all := strings.Join(names, ", ")
-	if why := s.whyPrivate(ctx, list.VariablesFile); why != "" {
-		s.Warnf("Warning: the job does not get the variables of %s, because %s: %s. Pass them with --env or --secret.",
-			list.VariablesFile, why, all)
-		return nil
+	why := s.whyPrivate(ctx, list.VariablesFile)
+	switch {
+	case why == "":
+		s.Warnf("These variables from %s are stored with the job, and their values are not encrypted: %s", list.VariablesFile, all)
+		return list.Variables, nil
+	case s.Earlier != nil: // the sweep was created without them
+		return nil, nil
 	}
-	s.Warnf("These variables from %s are stored with the job, and their values are not encrypted: %s", list.VariablesFile, all)
-	return list.Variables
+	return nil, fmt.Errorf("the variables of %s may be private, because %s: %s. Pass each one with --env NAME=VALUE or "+
+		"--secret NAME", list.VariablesFile, why, all)
 }
 
 // whyPrivate returns "" for a file that the user shares with the project.

@@ -1,6 +1,7 @@
 package ownscript
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -24,9 +25,9 @@ func TestVariablesOfPrivateList(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.notes = ""
-			got := s.variablesOf(t.Context(), list) != nil
-			if got != want || !strings.Contains(p.notes, "API_KEY") {
-				t.Errorf("%s gives its variables: %t, want %t, and their names in %q", file, got, want, p.notes)
+			got, err := s.variablesOf(t.Context(), list)
+			if (got != nil) != want || (err == nil) != want || !strings.Contains(fmt.Sprint(p.notes, err), "API_KEY") {
+				t.Errorf("%s gives %v (%v) and %q, want their names, and a refusal: %t", file, got, err, p.notes, !want)
 			}
 		}
 	}
@@ -41,6 +42,18 @@ func TestTokenInPathOfIndex(t *testing.T) {
 		}})
 		if got := strings.Contains(p.notes, "may have a token"); err != nil || got != want {
 			t.Errorf("%s gives a warning: %t (%v), want %t", index, got, err, want)
+		}
+	}
+}
+
+func TestPasswordInListIsRefused(t *testing.T) {
+	for login, want := range map[string]bool{"ada:hush@": true, "ada:${PASSWORD}@": false, "ada@": false} {
+		p := newProject(t, "echo '-i https://"+login+"example.org:8/simple' >requirements.txt")
+		if err := p.mustRead(Command{}).checkLogins(); (err != nil) != want || strings.Contains(fmt.Sprint(err), "hush") {
+			t.Errorf("%s gives %v, want a refusal without the password: %t", login, err, want)
+		}
+		if err := p.mustRead(Command{Without: []string{"requirements.txt"}}).checkLogins(); err != nil {
+			t.Errorf("%s gives %v with --without, want no refusal", login, err)
 		}
 	}
 }

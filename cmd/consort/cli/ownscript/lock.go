@@ -33,7 +33,13 @@ func (s *Script) follow(ctx context.Context, p plan, update *solve.Update) (*sol
 		return nil, &listError{file: p.File, cause: err}
 	}
 
-	s.listedVariables = s.variablesOf(ctx, list)
+	if s.listedVariables, err = s.variablesOf(ctx, list); err != nil {
+		return nil, err
+	}
+	if err := s.checkUnmet(list); err != nil {
+		return nil, &listError{file: p.File, cause: err}
+	}
+
 	s.editablePaths = nil
 	own := s.newProject(p, list)
 	own.HashImage = func(local string) (string, int64, error) { return s.hashImage(ctx, local) }
@@ -43,7 +49,7 @@ func (s *Script) follow(ctx context.Context, p plan, update *solve.Update) (*sol
 	if own.Bundle.Definition.Packages != nil {
 		err = s.lock(ctx, p, own, update)
 	}
-	if undecided, is := errors.AsType[undecidedFiles](err); is { // another list would hide the problem
+	if undecided, is := errors.AsType[undecidedFiles](err); is { // --packages none is no remedy
 		return nil, undecided
 	}
 	if err != nil && p.File != "" {
@@ -70,10 +76,26 @@ func (s *Script) readList(ctx context.Context, p plan) (*lists.List, error) {
 	for _, dir := range lists.LocalPackages(list.List) {
 		s.recordList(dir + "/pyproject.toml")
 	}
-	if p.isFallback {
+	if p.isLiteral {
 		return list, nil
 	}
 	return list, project.AddPython(p.Source, list)
+}
+
+// checkUnmet refuses a list that states something which neither Consort nor the command gives to the job. A stored
+// sweep continues as it was created.
+func (s *Script) checkUnmet(list *lists.List) error {
+	if s.Earlier != nil {
+		return nil
+	}
+	var problems []error
+	for _, unmet := range list.Unmet {
+		isProvided := unmet.Name != "" && (s.givesVariable(unmet.Name) || project.HasWord([]byte(s.Line()), unmet.Name))
+		if !isProvided {
+			problems = append(problems, errors.New(unmet.Problem))
+		}
+	}
+	return errors.Join(problems...)
 }
 
 // withoutLauncher returns the command without "uv run" or "pixi run", unless the list itself provides that tool.
@@ -82,7 +104,7 @@ func (s *Script) withoutLauncher(ctx context.Context, p plan, list *lists.List) 
 	launcher := project.Launcher
 	hasTool := p.Source == lists.Plain(p.File) && slices.ContainsFunc(slices.Concat(list.Conda, list.Pip),
 		func(r wanted.Requirement) bool { return packages.NameIn(r.Text) == launcher.Tool })
-	if launcher.Tool == "" || p.isFallback || hasTool {
+	if launcher.Tool == "" || p.isLiteral || hasTool {
 		return s.argv, nil
 	}
 
@@ -116,6 +138,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 		Glibc:    s.oldestGlibc(),
 		CUDA:     s.cuda(),
 		Python:   list.Python,
+		Allowed:  list.AllowedPython,
 		Lists:    list.Exports,
 		Earlier:  s.Earlier,
 
@@ -125,7 +148,7 @@ func (s *Script) newProject(p plan, list *lists.List) *solve.Project {
 		IsEarlierOwn: s.IsEarlierOwn,
 		IsEditable:   s.hasSources,
 	}
-	if !p.isFallback {
+	if !p.isLiteral {
 		own.Extra = slices.Clone(s.dependencies.project.Launcher.With)
 	}
 	if p.File != "" && s.runsNotebook {

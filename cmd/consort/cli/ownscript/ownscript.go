@@ -248,10 +248,10 @@ func (s *Script) Addable() []string {
 func (s *Script) filesForMessages(ctx context.Context) *selection.List {
 	files := s.files
 	d := &s.dependencies
-	if len(d.plans) == 0 || d.plans[0].File == "" {
+	if d.chosen.File == "" {
 		return files
 	}
-	for _, p := range d.project.References(d.plans[0].File) {
+	for _, p := range d.project.References(d.chosen.File) {
 		if s.exists(p) && !s.isFile(p) {
 			files = files.ForMessages(ctx, s.local(s.relative(p)))
 		}

@@ -75,7 +75,7 @@ func TestLinksFromOlderRecord(t *testing.T) {
 func TestDependencyListsAreInputs(t *testing.T) {
 	p := newProject(t, "touch fit.py notes.txt; echo '-r base.txt' >requirements.txt; echo numpy >base.txt")
 	s := p.mustRead(Command{Words: []string{"fit.py"}})
-	s.dependencies.used = s.dependencies.plans[0]
+	s.dependencies.used = s.dependencies.chosen
 	s.Sources(t.Context(), history.New())
 	in := s.Inputs(t.Context())
 	in.Narrow()

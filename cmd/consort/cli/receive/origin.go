@@ -52,8 +52,6 @@ type Origin struct {
 	LacksStdout  bool            `json:"-"`                // the file is incomplete, and there is no Stream
 	SharesStdout bool            `json:"-"`                // another process has written to the Stream
 
-	UnusedList string `json:"unusedList,omitempty"` // says which dependency list the job has not got, and why
-
 	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
 
 	InPlace string               `json:"inPlace,omitempty"` // SITE:/path in which the job runs; no file comes back

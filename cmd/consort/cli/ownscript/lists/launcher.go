@@ -108,9 +108,6 @@ func (p *Project) OfLauncher() []Source {
 		if !isForUV && (p.Launcher.Tool != pixiTool || !p.isOfPixi(file)) {
 			continue
 		}
-		if p.Launcher.has("--locked") || p.Launcher.has("--frozen") {
-			return p.Sources(file)[:1]
-		}
 		return p.Sources(file)
 	}
 	return nil

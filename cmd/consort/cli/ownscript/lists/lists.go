@@ -2,7 +2,8 @@
 // wanted reads. It never writes into the project. Paths are relative to the working directory, with "/".
 //
 //   - names.go: the usual names and places; search.go: which file is preferred
-//   - pyproject.go, uv.go, pixi.go, current.go: the kinds that must be exported; version.go: the version of Python
+//   - pyproject.go, uv.go, pylock.go, pixi.go, current.go: the kinds that must be exported
+//   - version.go: the version of Python
 //   - launcher.go: the commands "uv run" and "pixi run"; tasks.go: the tasks of pixi
 package lists
 
@@ -41,6 +42,7 @@ const (
 	plainKind kind = iota // package wanted reads it as it is
 	projectKind
 	uvKind
+	pylockKind
 	pixiKind
 	currentKind
 	launcherKind
@@ -51,14 +53,17 @@ type Source struct {
 	File string
 
 	kind     kind
-	manifest string // describes the project, or chooses the Python for a plain File; it can be File or empty
+	manifest string // describes the project; it can be File or empty
+	conda    string // an environment.yml that only chooses the Python and the variables; it can be empty
 }
 
 // Plain returns the source for an environment.yml, a requirements.txt or a script.
 func Plain(file string) Source { return Source{File: file} }
 
-// Files returns the list and its manifest.
-func (s Source) Files() []string { return []string{s.File, cmp.Or(s.manifest, s.File)} }
+// Files returns the list and the files that complete it.
+func (s Source) Files() []string {
+	return slices.Compact([]string{s.File, cmp.Or(s.manifest, s.File), cmp.Or(s.conda, s.manifest, s.File)})
+}
 
 // IsOnlyPython reports whether a source can have only Python packages, unlike the files of conda and pixi.
 func (s Source) IsOnlyPython() bool { return s.kind != pixiKind && !isYAML(s.File) }
@@ -70,12 +75,20 @@ type List struct {
 	Python  string            // a version or specifier that the project states outside the list
 	Files   []string          // that have contributed, beginning with Source.File
 
+	AllowedPython string // the specifier of requires-python, which Python must fit
 	VariablesFile string // states the Variables
+	Unmet         []Unmet
+}
+
+// Unmet is something that a project states, and that Consort cannot give to a job.
+type Unmet struct {
+	Name    string // a variable or a file that the command can provide itself; it can be empty
+	Problem string // with the remedy
 }
 
 // Read reads a source, and starts uv or pixi if the files are theirs.
 func (p *Project) Read(ctx context.Context, source Source) (*List, error) {
-	list := &List{Exports: map[string][]byte{}, VariablesFile: cmp.Or(source.manifest, source.File)}
+	list := &List{Exports: map[string][]byte{}, VariablesFile: cmp.Or(source.conda, source.manifest, source.File)}
 	exported, err := p.export(ctx, source)
 	if err != nil {
 		return nil, err
@@ -85,6 +98,8 @@ func (p *Project) Read(ctx context.Context, source Source) (*List, error) {
 		if err != nil {
 			return nil, err
 		}
+		list.Unmet = exported.unmet
+		list.AllowedPython = exported.allowedPython
 		list.Exports[source.File] = wanted.Export(exported.origin, text)
 	}
 
@@ -104,6 +119,7 @@ func (p *Project) Read(ctx context.Context, source Source) (*List, error) {
 	}
 
 	list.addFile(source.manifest)
+	list.addFile(source.conda)
 	return list, nil
 }
 
@@ -120,6 +136,8 @@ func (p *Project) export(ctx context.Context, source Source) (*environment, erro
 		return p.exportProject(source.File)
 	case uvKind:
 		return p.exportUV(ctx, source)
+	case pylockKind:
+		return p.exportPylock(source.File)
 	case pixiKind:
 		return p.exportPixi(ctx, source)
 	case currentKind:
@@ -137,7 +155,9 @@ type environment struct {
 	Dependencies []any             `yaml:"dependencies"`
 	Variables    map[string]string `yaml:"variables,omitempty"`
 
-	origin wanted.Origin
+	origin        wanted.Origin
+	allowedPython string
+	unmet         []Unmet
 }
 
 func withPip(lines []string) *environment {

@@ -52,6 +52,9 @@ func describe(t *testing.T, p *Project, source Source) string {
 	if list.Variables != nil {
 		words = append(words, fmt.Sprint(list.Variables))
 	}
+	for _, unmet := range list.Unmet {
+		words = append(words, "unmet:"+unmet.Name)
+	}
 	return strings.TrimSpace(strings.Join(append(words, list.Python), " "))
 }
 
@@ -72,6 +75,9 @@ func TestWhatAProjectAsksFor(t *testing.T) {
 		{files{pyprojectFile: groups}, "uv run --extra x --no-dev -p 3.11 a.py", "a b 3.11"},
 		{files{pyprojectFile: groups}, "uv run --group=y a.py", `the project has no dependency group "y"`},
 		{files{pyprojectFile: listed, versionFile: "# for numba\r\ncpython-3.12.1-macos-aarch64-none\r\n"}, "", "a 3.12.1"},
+		{files{pylockFile: "lock-version = '1.0'\nrequires-python = '>= 3.9'\npackages = [{ name = 'a', version = '2' }, " +
+			"{ name = 'b', directory = { path = 'lib', editable = true } }]"}, "", "a==2 -e lib >=3.9"},
+		{files{pipFile: "a", versionFile: "pypy3.10"}, "", "a unmet:"},
 		{files{pipFile: "a", versionFile: "miniconda3-4.7.12"}, "", "a"},
 		{files{"env.yml": "dependencies: [python=3.10]", versionFile: "3.12"}, "", "python=3.10"},
 		{files{"environment.yml": "dependencies: [python=3.10]\nvariables: {B: r}", pipFile: "a"}, "", "a map[B:r] 3.10"},
@@ -123,7 +129,7 @@ func TestPixiProject(t *testing.T) {
 	testenv.NeedChannel(t)
 	t.Setenv("PATH", testenv.NeedProjectTools(t)+":"+os.Getenv("PATH"))
 	t.Setenv("PIXI_CACHE_DIR", t.TempDir())
-	p := newProject(t, files{"sub/a.txt": "", pixiFile: `
+	p := newProject(t, files{"sub/a.txt": "", "a.sh": "", pixiFile: `
 [workspace]
 channels = ["file://` + testenv.Channels + `/conda-forge"]
 platforms = ["linux-64"]
@@ -131,6 +137,7 @@ conda-pypi-map = {}
 [dependencies]
 jq = "*"
 [activation]
+scripts = ["a.sh"]
 env = { DATA = "$PIXI_PROJECT_ROOT/data", OTHER = "$HOME" }
 [tasks]
 first = { cmd = "ls", cwd = "sub" }
@@ -140,8 +147,8 @@ second = { cmd = "echo $BAND", env = { BAND = "r" }, depends-on = ["first"] }
 	before := shell(t, p, "find .")
 
 	source := p.Search()[0]
-	if got := describe(t, p, source); !strings.Contains(got, " oniguruma=") || !strings.HasSuffix(got, "map[DATA:./data]") {
-		t.Errorf("got %q, want the locked dependency of jq, and DATA", got)
+	if got := describe(t, p, source); !strings.Contains(got, " oniguruma=") || !strings.HasSuffix(got, "map[DATA:./data] unmet:a.sh unmet:OTHER") {
+		t.Errorf("got %q, want the locked dependency of jq, DATA, and what a job would lack", got)
 	}
 
 	start, err := p.startTask(t.Context(), pixiFile, "second")

@@ -10,6 +10,7 @@ import (
 const (
 	pyprojectFile = "pyproject.toml"
 	uvLock        = "uv.lock"
+	pylockFile    = "pylock.toml"
 	pixiFile      = "pixi.toml"
 	pixiLock      = "pixi.lock"
 	setupScript   = "setup.py"
@@ -32,8 +33,8 @@ var patterns = slices.Concat(
 // places are the subdirectories in which projects keep their lists.
 var places = []string{"binder", ".binder", "env", "envs", "environment", "environments", "conda", "requirements"}
 
-// companions are never chosen by themselves. They belong to another list, or to a tool that is not supported.
-var companions = []string{uvLock, pixiLock, versionFile, "poetry.lock", "pdm.lock", "pipfile", "conda-lock.yml", "pylock.toml"}
+// companions have no rank. They win over a list next to them, belong to one, or are of a tool that is not supported.
+var companions = []string{uvLock, pixiLock, versionFile, "poetry.lock", "pdm.lock", "pipfile", "conda-lock.yml", pylockFile}
 
 func below(dirs []string, names ...string) (paths []string) {
 	for _, dir := range dirs {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"os/exec"
@@ -49,7 +50,8 @@ func (p *Project) pixiEnvironment(ctx context.Context, manifest string, options 
 
 var (
 	lockedByPixi      = lazyregexp.New(`^(\S+) ==(\S+) (\S+)$`)
-	activationScripts = lazyregexp.New(`activation(\][^[]*\n\s*|\.)scripts\s*=`)
+	activationScripts = lazyregexp.New(`activation(\][^[]*\n\s*|\.)scripts\s*=\s*\[([^]]*)`)
+	shellScript       = lazyregexp.New(`["']([^"']+\.(?:ba)?sh)["']`)
 	pixiRoot          = lazyregexp.New(`\$(PIXI_PROJECT_ROOT\b|\{PIXI_PROJECT_ROOT\})`)
 )
 
@@ -69,14 +71,18 @@ func (p *Project) exportPixi(ctx context.Context, source Source) (*environment, 
 		e.Dependencies = append(withoutPipSources(e.Dependencies), locked...) // see exportUV
 	}
 
-	if activationScripts.MatchString(p.text(source.manifest)) {
-		p.Notef("Warning: the job does not run the activation scripts of %s. Set their variables with --env.", source.manifest)
+	for _, listed := range activationScripts.FindAllStringSubmatch(p.text(source.manifest), -1) {
+		for _, m := range shellScript.FindAllStringSubmatch(listed[2], -1) {
+			file := nextTo(source.manifest, m[1])
+			e.unmet = append(e.unmet, Unmet{Name: path.Base(file), Problem: fmt.Sprintf("a job does not run the activation "+
+				"script %s; run it yourself: consort run --packages %s bash -c 'source %[1]s && COMMAND'", file, source.manifest)})
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Variables)) {
 		e.Variables[name] = pixiRoot.ReplaceAllString(e.Variables[name], path.Dir(source.manifest))
 		if strings.Contains(e.Variables[name], "$") {
-			p.Notef("Warning: the variable %s from %s is not set, because it refers to another variable. Set it "+
-				"with --env.", name, source.manifest)
+			e.unmet = append(e.unmet, Unmet{Name: name, Problem: fmt.Sprintf("the variable %s in %s refers to another "+
+				"variable, which Consort cannot expand; set it with --env %[1]s=VALUE", name, source.manifest)})
 			delete(e.Variables, name)
 		}
 	}

@@ -64,20 +64,24 @@ func (p *Project) All() (files []string) {
 }
 
 // Search returns the sources of the nearest list, or nil. It does not guess among lists with equally good names.
-func (p *Project) Search() []Source {
+func (p *Project) Search() (sources []Source) {
 	for _, dir := range p.Searched {
 		names := slices.DeleteFunc(p.namesIn(dir), func(name string) bool {
 			return rank(name) == len(patterns) || forOtherUse.MatchString(path.Base(name)) || p.isEmpty(path.Join(dir, name))
 		})
-		if len(names) == 0 {
-			continue
+		isTie := len(names) > 1 && rank(names[0]) == rank(names[1])
+		if len(names) > 0 && !isTie {
+			return append(sources, p.Completed(path.Join(dir, names[0]))...)
 		}
-		if len(names) > 1 && rank(names[0]) == rank(names[1]) {
-			return nil
+
+		if lock := path.Join(dir, pylockFile); p.exists(lock) {
+			sources = append(sources, p.Sources(lock)...)
 		}
-		return p.Completed(path.Join(dir, names[0]))
+		if isTie {
+			break
+		}
 	}
-	return nil
+	return sources
 }
 
 // isEmpty is false for a list with mistakes, so that they are reported.
@@ -110,11 +114,15 @@ func (p *Project) Adjacent(script string) string {
 	return ""
 }
 
-// Completed is Sources, but an environment.yml that only provides Python is completed by the requirements.txt next to it.
+// Completed is Sources for a file that the user has not named. A lock file next to a list for pip wins over that list.
+// An environment.yml that only provides Python is completed by the lock file or the requirements.txt next to it.
 func (p *Project) Completed(file string) []Source {
-	requirements := nextTo(file, pipFile)
-	if !isYAML(file) || !p.exists(requirements) || p.isEmpty(requirements) {
-		return p.Sources(file)
+	sources := p.Sources(file)
+	if !isYAML(file) {
+		if sources[0].kind == plainKind || sources[0].kind == projectKind {
+			return append(p.lockNextTo(file), sources...)
+		}
+		return sources
 	}
 
 	list, err := wanted.OfFile(file, p.readFile)
@@ -122,26 +130,54 @@ func (p *Project) Completed(file string) []Source {
 		return !slices.Contains([]string{"python", "pip", "setuptools", "wheel"}, packages.NameIn(r.Text))
 	})
 	if err != nil || hasMore || len(list.Pip) > 0 {
-		return p.Sources(file)
+		return sources
 	}
-	return []Source{{File: requirements, manifest: file}}
+
+	completing := p.lockNextTo(file)
+	if requirements := nextTo(file, pipFile); p.exists(requirements) && !p.isEmpty(requirements) {
+		completing = append(completing, Plain(requirements))
+	}
+	for i := range completing {
+		completing[i].conda = file
+	}
+	return append(completing, sources...)
 }
 
-// Sources returns the ways to read a file, the best one first: a project's lock file comes before its manifest.
+// lockNextTo returns the source of the preferred lock file in the directory of a file, or nil.
+func (p *Project) lockNextTo(file string) []Source {
+	for _, name := range []string{pixiFile, pyprojectFile} {
+		manifest := nextTo(file, name)
+		if !p.exists(manifest) || p.isEmpty(manifest) { // "uv init" and "uv run" leave a lock file without packages
+			continue
+		}
+		if best := p.Sources(manifest)[0]; best.File != manifest && path.Dir(best.File) == path.Dir(file) {
+			return []Source{best}
+		}
+	}
+	if lock := nextTo(file, pylockFile); p.exists(lock) {
+		return p.Sources(lock)
+	}
+	return nil
+}
+
+// Sources returns the ways to read a file. A project's lock file comes before its manifest, which only a stored sweep
+// uses in its place.
 func (p *Project) Sources(file string) []Source {
 	switch name := path.Base(file); {
 	case name == uvLock:
-		return []Source{{file, uvKind, nextTo(file, pyprojectFile)}}
+		return []Source{{File: file, kind: uvKind, manifest: nextTo(file, pyprojectFile)}}
+	case pylockName.MatchString(name):
+		return []Source{{File: file, kind: pylockKind}}
 	case name == pixiLock && p.exists(nextTo(file, pixiFile)):
-		return []Source{{file, pixiKind, nextTo(file, pixiFile)}}
+		return []Source{{File: file, kind: pixiKind, manifest: nextTo(file, pixiFile)}}
 	case name == pixiLock:
-		return []Source{{file, pixiKind, nextTo(file, pyprojectFile)}}
+		return []Source{{File: file, kind: pixiKind, manifest: nextTo(file, pyprojectFile)}}
 	case p.isOfPixi(file) && p.Launcher.Tool != uvTool, name == pixiFile:
-		return p.withLock(nextTo(file, pixiLock), pixiKind, Source{file, pixiKind, file})
+		return p.withLock(nextTo(file, pixiLock), pixiKind, Source{File: file, kind: pixiKind, manifest: file})
 	case name == pyprojectFile:
-		return p.withLock(p.uvLockOf(file), uvKind, Source{file, projectKind, file})
+		return p.withLock(p.uvLockOf(file), uvKind, Source{File: file, kind: projectKind, manifest: file})
 	case name == setupScript || name == setupConfig:
-		return []Source{{file, projectKind, file}}
+		return []Source{{File: file, kind: projectKind, manifest: file}}
 	}
 	return []Source{Plain(file)}
 }
@@ -150,7 +186,7 @@ func (p *Project) withLock(lock string, k kind, unlocked Source) []Source {
 	if !p.exists(lock) {
 		return []Source{unlocked}
 	}
-	return []Source{{lock, k, unlocked.File}, unlocked}
+	return []Source{{File: lock, kind: k, manifest: unlocked.File}, unlocked}
 }
 
 // References returns a list and the paths that it refers to, whether they exist or not. It starts no program.
@@ -173,7 +209,7 @@ func (p *Project) References(file string) []string {
 
 	for _, dir := range projects {
 		paths = append(paths, dir)
-		for _, name := range []string{pyprojectFile, setupConfig, uvLock, pixiFile, pixiLock, "uv.toml"} {
+		for _, name := range []string{pyprojectFile, setupConfig, uvLock, pylockFile, pixiFile, pixiLock, "uv.toml"} {
 			paths = append(paths, path.Join(dir, name))
 		}
 	}

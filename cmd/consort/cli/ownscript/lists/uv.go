@@ -99,14 +99,6 @@ func (p *Project) settingsOfUV(source Source, m *manifest) string {
 	return packages.Fingerprint(fmt.Sprint(all))
 }
 
-// UVLockNextTo returns the uv.lock that loses to a requirements.txt, or "".
-func (p *Project) UVLockNextTo(file string) string {
-	if lock := nextTo(file, uvLock); path.Base(file) == pipFile && p.exists(lock) {
-		return lock
-	}
-	return ""
-}
-
 func (m *manifest) hasSource(name string) bool {
 	for other := range m.Tool.UV.Sources {
 		if packages.Normal(other) == name {

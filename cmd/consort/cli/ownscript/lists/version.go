@@ -2,6 +2,7 @@ package lists
 
 import (
 	"cmp"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ var (
 	condaPython = lazyregexp.New(`^(?:\S*::)?python\s*(?:(?:==?|\s)\s*(\d+(?:\.\d+)*)|([<>~!].*))`)
 	// statedPython matches the requests of uv and pyenv for the usual CPython.
 	statedPython = lazyregexp.New(`^(?:c?python[-@]?)?(\d(?:\.\d+){0,2})(?:$|[-/\s#])|^([<>=~][<>=~!\d.,* ]+)$`)
+	// otherPython matches their other requests, such as 3.13t, but not the name of an environment of pyenv.
+	otherPython = lazyregexp.New(`^(?:(?:c?python[-@]?)?\d\.\d+[\d.]*(?:t|a\d|b\d|rc\d|\+)|pypy|graalpy|pyston|jython)`)
 )
 
 // pythonIn returns the version or specifier of Python in a list, or "".
@@ -28,13 +31,19 @@ func pythonIn(list *wanted.List) string {
 
 // AddPython finds the version of Python for a list that states none.
 func (p *Project) AddPython(source Source, list *List) error {
-	if isYAML(source.manifest) {
-		conda, err := wanted.OfFile(source.manifest, p.readFile)
+	if source.conda != "" {
+		conda, err := wanted.OfFile(source.conda, p.readFile)
 		if err != nil {
 			return err
 		}
 		list.Python = pythonIn(conda)
 		list.Variables = conda.Variables
+	}
+
+	if source.kind == projectKind || source.kind == uvKind {
+		if m, err := p.readManifest(nextTo(source.manifest, pyprojectFile)); err == nil {
+			list.AllowedPython = strings.ReplaceAll(m.Project.Python, " ", "")
+		}
 	}
 
 	list.Python = cmp.Or(p.Launcher.python, list.Python)
@@ -53,15 +62,16 @@ func (p *Project) AddPython(source Source, list *List) error {
 			list.addFile(file)
 			return nil
 		}
-		p.Notef("Warning: %s is not used, because %.40q is not a Python version such as 3.12.", file, lines[0])
+		if otherPython.MatchString(lines[0]) {
+			list.Unmet = append(list.Unmet, Unmet{Problem: fmt.Sprintf("%s asks for %.40q, but jobs can get only released "+
+				"versions of the standard CPython; write a version such as 3.12 there", file, lines[0])})
+		} else {
+			p.Notef("Warning: %s is not used, because %.40q is not a Python version such as 3.12.", file, lines[0])
+		}
 		break
 	}
 
-	if source.kind == projectKind || source.kind == uvKind {
-		if m, err := p.readManifest(nextTo(source.manifest, pyprojectFile)); err == nil {
-			list.Python = strings.ReplaceAll(m.Project.Python, " ", "")
-		}
-	}
+	list.Python = list.AllowedPython
 	return nil
 }
 
