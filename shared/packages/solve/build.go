@@ -54,7 +54,8 @@ func (p *Project) cannotBuild(name string, err error) *buildError {
 // build makes a wheel from a folder or a repository, or a source archive if it has compiled code.
 func (p *Project) build(ctx context.Context, e *packages.Environment, source string, why purpose) (packages.Package, error) {
 	pkg, err := p.buildPure(ctx, e, source, why, []any{source, description(source)})
-	if errors.Is(err, errCompiled) {
+	hasSettings := err == nil && why != forMetadata && p.readBuildSettings().namesPackage(pkg.Name)
+	if errors.Is(err, errCompiled) || hasSettings {
 		return p.packSources(ctx, source)
 	}
 	return pkg, err

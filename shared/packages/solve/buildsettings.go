@@ -64,6 +64,13 @@ func isAmong(name string, names []string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return packages.Normal(other) == packages.Normal(name) })
 }
 
+// namesPackage reports whether a setting is about the build of one package. "uv build" ignores such settings, so that
+// package is left to the site, also if it is pure Python.
+func (s buildSettings) namesPackage(name string) bool {
+	return isAmong(name, slices.Concat(s.NoIsolationPackage, slices.Collect(maps.Keys(s.Variables)),
+		slices.Collect(maps.Keys(s.Extra)), slices.Collect(maps.Keys(s.ConfigPackage))))
+}
+
 // limitFiles removes the files that the settings forbid from an entry of an index.
 func (s buildSettings) limitFiles(e *pylockEntry) error {
 	if s.NoBuild || isAmong(e.Name, s.NoBuildPackage) {
@@ -113,8 +120,8 @@ func (s buildSettings) checkForSite(name string, list []wanted.Requirement) erro
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s has compiled code, and the site that builds it cannot obey uv's setting %s. Build a manylinux "+
-		"wheel with that setting and list the wheel, or remove the setting", name, key)
+	return fmt.Errorf("the site must build %s, and cannot obey uv's setting %s. Build a wheel for Linux "+
+		"with that setting and list the wheel, or remove the setting", name, key)
 }
 
 // variablesOf returns packages.Package.Variables for an archive.

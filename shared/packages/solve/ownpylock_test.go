@@ -36,7 +36,7 @@ func testPylock(a *author) {
 	mono := a.releaseMonorepo()
 	a.write(a.dir+"/in.txt", "six\nlint\ndocs\ninner @ "+mono+"#subdirectory=python")
 	a.run(a.dir, testenv.NeedProjectTools(a.T)+"/uv", "pip", "compile", "in.txt", "-o", "pylock.toml",
-		"--index-url", os.Getenv("PIP_INDEX_URL"), "--python-version=3.12")
+		"--index-url", os.Getenv("PIP_INDEX_URL"), "--find-links", testenv.Channels+"/wheels", "--no-python-downloads")
 	a.releaseWheel("six", "2", "")
 	written, _ := os.ReadFile(a.dir + "/pylock.toml")
 
@@ -63,17 +63,18 @@ func testBuildSettings(a *author) {
 	a.releaseWheel("undeclared", "2", "")
 	a.releaseSource("grid", "1", extension)
 	a.releaseWheel("both", "1", "")
-	a.releaseSource("both", "1", "description=__import__('os').environ['WORD'] + '-built'")
-	const project = `project = { name = "p", version = "1", requires-python = ">=3.9", dependencies = ["grid", "both"] }
+	a.releaseSource("both", "1", "description='home' + '-built'")
+	a.releaseSource("pure", "1", "")
+	const project = `project = { name = "p", version = "1", requires-python = ">=3.9", dependencies = ["grid", "both", "pure"] }
 [tool.uv]
 no-binary-package = ["both"]
-extra-build-variables = { grid = { NGRID = "512" }, both = { WORD = "home" } }
+extra-build-variables = { grid = { NGRID = "512" }, pure = { WORD = "home" } }
 extra-build-dependencies = { grid = ["undeclared"] }
 build-constraint-dependencies = ["undeclared<2"]
 `
 	a.write(a.dir+"/lib/pyproject.toml", project)
 	a.Setenv("UV_DEFAULT_INDEX", os.Getenv("PIP_INDEX_URL"))
-	a.run(a.dir+"/lib", testenv.NeedProjectTools(a.T)+"/uv", "lock")
+	a.run(a.dir+"/lib", testenv.NeedProjectTools(a.T)+"/uv", "lock", "--no-python-downloads")
 	step := func() *Project {
 		return a.exportedStep(".", wanted.UVProject{File: "lib/pyproject.toml", Lock: "lib/uv.lock"}, []string{"both==1", "grid==1"})
 	}
@@ -83,6 +84,7 @@ build-constraint-dependencies = ["undeclared<2"]
 	all := p.Bundle.Definition.Lock.All()
 	for what, isIt := range map[string]func(packages.Package) bool{
 		"NGRID for grid": func(pkg packages.Package) bool { return pkg.Name == "grid" && pkg.Variables == "NGRID=512" },
+		"WORD for pure":  func(pkg packages.Package) bool { return pkg.Name == "pure" && pkg.Variables == "WORD=home" },
 		"undeclared 1":   func(pkg packages.Package) bool { return pkg.For == "grid" && pkg.Name+pkg.Version == "undeclared1" },
 		"both from its source": func(pkg packages.Package) bool {
 			wheel, _ := os.ReadFile(p.Path(pkg))

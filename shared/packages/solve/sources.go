@@ -265,7 +265,14 @@ func (p *Project) asWheel(ctx context.Context, e *packages.Environment, pkg pack
 		why = forIndex
 	}
 
-	wheel, err := p.buildPure(ctx, e, archive, why, pkg.SHA256)
+	settings := p.readBuildSettings()
+	wheel, err := pkg, errCompiled
+	if !settings.namesPackage(pkg.Name) {
+		wheel, err = p.buildPure(ctx, e, archive, why, pkg.SHA256)
+	}
+	if settings.namesPackage(wheel.Name) { // only the build shows the name of an archive from a path or URL
+		err = errCompiled
+	}
 	if err == nil {
 		err = os.WriteFile(p.originNote(wheel), []byte(pkg.SHA256), 0o600)
 	}

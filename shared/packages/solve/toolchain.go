@@ -58,7 +58,7 @@ func (p *Project) addBuilds(ctx context.Context, d *draft) error {
 				return err
 			}
 		}
-		d.notef("%s %s has compiled code and no wheel, so the site builds it once, without the variables of your shell.", archive.Name, archive.Version)
+		d.notef("%s %s has compiled code or build settings, so the site builds it once, without the variables of your shell.", archive.Name, archive.Version)
 	}
 	if err := p.addCompilers(ctx, e, specs); err != nil {
 		return fmt.Errorf("the compilers for %s: %w", archives[0].File, err)
