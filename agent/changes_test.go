@@ -24,7 +24,7 @@ func TestDataFileChanges(t *testing.T) {
 	}
 	w.start()
 
-	for content, wantNote := range map[string]bool{"old": false, "new": true} {
+	for content, hasChanged := range map[string]bool{"old": false, "new": true} {
 		file := filepath.Join(data, content+".txt")
 		if err := os.WriteFile(file, []byte("old"), 0o600); err != nil {
 			t.Fatal(err)
@@ -37,9 +37,10 @@ func TestDataFileChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		notes := strings.Join(w.c.WaitPhase(ref, "COMPLETED").Facts.Notes, "\n")
-		if strings.Contains(notes, "changed while the job waited or ran") != wantNote {
-			t.Errorf(`the file was written again, "old" as %q: the notes are %q; want one: %v`, content, notes, wantNote)
+		if !hasChanged {
+			w.c.WaitPhase(ref, "COMPLETED")
+		} else if j := w.c.WaitPhase(ref, "ERROR"); !strings.Contains(j.Message, "changed while the job waited or ran") {
+			t.Errorf("the job has failed with %q, want that its input has changed", j.Message)
 		}
 	}
 }

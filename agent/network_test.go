@@ -29,15 +29,15 @@ func TestNetwork(t *testing.T) {
 		noSandbox             bool
 		format                int
 		resources, run, first string
-		want, note            string
+		want, note, refusal   string
 	}{
 		"sandbox":    {format: 2, resources: "network = false", want: cut},
 		"no sandbox": {noSandbox: true, format: 2, resources: "network = false", want: cut},
 		"no key":     {format: 2, want: open},
 		"format 1":   {format: 1, resources: "network = false", want: open},
 		"tasks": {
-			noSandbox: true, format: 2, resources: "network = false", run: `launcher = "mpi"`, want: open,
-			note: "network access was not blocked",
+			noSandbox: true, format: 2, resources: "network = false", run: `launcher = "mpi"`,
+			refusal: "cannot run a code with resources.network = false",
 		},
 		"reason of the node": { // TestNodeThatCannotCutTheNetwork has a real one
 			format: 2, first: "echo invented >../meta/" + software.NetworkFile + "\n", want: open, note: "block it (invented)",
@@ -52,6 +52,12 @@ func TestNetwork(t *testing.T) {
 			code := agenttest.Code(c.first + script)
 			code["definition.toml"] = strings.NewReplacer("format = 1", fmt.Sprint("format = ", c.format),
 				"[resources]", "[resources]\n"+c.resources, "[run]", "[run]\n"+c.run).Replace(code["definition.toml"])
+			if c.refusal != "" {
+				if j := w.c.WaitPhase(w.c.Queue(w.c.Lease(code)), "ERROR"); !strings.Contains(j.Message, c.refusal) {
+					t.Errorf("the job has failed with %q, want %q", j.Message, c.refusal)
+				}
+				return
+			}
 			j := w.c.WaitPhase(w.c.Queue(w.c.Lease(code)), "COMPLETED")
 
 			if got := string(j.Logs["stdout"]); !strings.HasPrefix(got, fmt.Sprintln(os.Getuid())) ||

@@ -174,6 +174,9 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 // saveEnd saves how the job ended.
 func (a *Attempt) saveEnd(ctx context.Context, end batch.Record) error {
 	change := a.ending(ctx, end)
+	if ctx.Err() != nil { // the launch may have stopped waiting for the batch system
+		return context.Cause(ctx)
+	}
 	if end.Succeeded() {
 		if err := a.steps.Workspace().Complete(a.record().Prepared); err != nil {
 			return err

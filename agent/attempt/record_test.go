@@ -18,7 +18,7 @@ import (
 // dropped in silence, and a changed key would lose what a released agent has stored.
 func TestReleasedKeysOfRecord(t *testing.T) {
 	const released = "adopted argv askedVersions cacheDir caches cutNetwork dataFolders end endedByAgent endings estimated facts " +
-		"failure fence final hidden hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked " +
+		"failure fence final hasLeftJobs hidden hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked " +
 		"manifest " +
 		"manifestSize maxOutput mayRun moveReason nest noArray noReport onlyNode ownBatchJob packages part placement reads ready " +
 		"recall removed restored rule sandbox scratch seedLine slurm start stayRoom umask unobserved uploadNode"

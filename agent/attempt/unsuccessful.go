@@ -177,10 +177,15 @@ func (a *Attempt) trySendIncomplete(ctx context.Context) (upload.Manifest, error
 	if err != nil {
 		return upload.Manifest{}, err
 	}
-	if err := a.onDisk().CheckOutputLimits(found.Files); err != nil {
+	bundle, err := a.steps.Load(ctx)
+	if err != nil {
 		return upload.Manifest{}, err
 	}
-	sent, _, err := a.sendWithManifest(ctx, a.uploader.Send, found.Files)
+	e := a.ended()
+	files := e.WithinLimits(bundle.Definition, found.Files)
+	a.keepFindings(e)
+
+	sent, _, err := a.sendWithManifest(ctx, a.uploader.Send, files)
 	return sent, err
 }
 

@@ -87,9 +87,12 @@ func (j *Job) awaitsFinalEnd() bool {
 	return e.isScript && e.exit != nil && !e.waitsAgain && j.goneSince.IsZero()
 }
 
-// needsRowQuery reports whether ended rows wait for the queue, and have not used up their shared queries.
+// needsRowQuery reports whether ended scripts wait for the queue, and have not used up their shared queries.
 func (t *Tracker) needsRowQuery() bool {
-	return len(t.all(func(j *Job) bool { return t.rowQueries > 0 && j.awaitsFinalEnd() })) > 0
+	t.mu.Lock()
+	isWanted := t.othersWanted.After(t.lastQuery)
+	t.mu.Unlock()
+	return isWanted || len(t.all(func(j *Job) bool { return t.rowQueries > 0 && j.awaitsFinalEnd() })) > 0
 }
 
 // claimRowQuery is needsRowQuery, and counts the query.
@@ -99,7 +102,7 @@ func (t *Tracker) claimRowQuery() bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.rowQueries--
+	t.rowQueries = max(0, t.rowQueries-1)
 	return true
 }
 

@@ -34,11 +34,29 @@ func (o OtherJob) WorksIn(dir string) bool {
 	return strings.HasPrefix(o.Dir+"/", dir+"/") || err == nil && strings.HasPrefix(o.Dir+"/", physical+"/")
 }
 
-// LeftJobs returns the batch jobs that an ended job script has submitted.
+// AwaitOtherJobs waits until the queue shows the jobs that have been submitted so far. All callers share their queries.
+// It reports false if the batch system has not answered in time.
+func (j *Job) AwaitOtherJobs(ctx context.Context) bool {
+	t := j.tracker
+	if _, canList := t.system.(OtherLister); !canList {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(3*t.cfg.QueryGap, 30*time.Second))
+	defer cancel()
+
+	t.mu.Lock()
+	t.othersWanted = time.Now()
+	asked := t.othersWanted
+	t.mu.Unlock()
+	return t.awaitAnswer(ctx, t.queryWanted, func() bool { return !t.lastQuery.Before(asked) }) == nil
+}
+
+// LeftJobs returns the batch jobs that an ended script has submitted. Only a job script has sessions.
 func (j *Job) LeftJobs() (left []OtherJob) {
 	lister, canList := j.tracker.system.(OtherLister)
 	sessions := readEntries(j.spec.Dir, sessionsFile, "\n")
-	if !canList || len(sessions) == 0 {
+	isJobScript := j.spec.JobScript != nil
+	if !canList || isJobScript && len(sessions) == 0 {
 		return nil
 	}
 
@@ -47,7 +65,7 @@ func (j *Job) LeftJobs() (left []OtherJob) {
 		if o.ID == run.ID { // see findByID
 			continue
 		}
-		if o.WorksIn(j.spec.WorkDir) || o.wasSubmittedIn(run) && o.isFrom(sessions, j.spec.JobScript.StartDir) {
+		if o.WorksIn(j.spec.WorkDir) || isJobScript && o.wasSubmittedIn(run) && o.isFrom(sessions, j.spec.JobScript.StartDir) {
 			left = append(left, o)
 		}
 	}

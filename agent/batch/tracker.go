@@ -110,7 +110,8 @@ type Tracker struct {
 	renewed       chan struct{} // closed after the query that a rest has postponed; nil: there is none
 	measured      time.Time     // when the use of a job was last asked for, with IsGapStrict
 
-	rowQueries int // how many early queries the ends of rows can still cause
+	rowQueries   int       // how many early queries the ends of rows can still cause
+	othersWanted time.Time // see AwaitOtherJobs
 
 	idle       idleState
 	idleWanted chan struct{} // a value makes watchIdle check whether a query is due

@@ -1,9 +1,10 @@
 # shellcheck shell=sh
-# Starts a command in a network that has only the loopback interface. If the compute node cannot do that, the command
-# starts all the same, and the file in the first argument gets the reason. The code inherits the variables, so all names
-# have a prefix.
+# Starts a command in a network that has only the loopback interface. If the compute node cannot do that, the file in the
+# first argument gets the reason, and the command starts unless the second argument is "true". The code inherits the
+# variables, so all names have a prefix.
 consort_report=$1
-shift
+consort_must=$2
+shift 2
 
 # The code's own PATH may lack these programs, or have others of the same name.
 consort_find() (
@@ -25,5 +26,11 @@ if consort_unshare=$(consort_find unshare) && consort_ip=$(consort_find ip) &&
 		consort_cut "$@"
 	fi
 	echo "${consort_problem:-unshare has failed}" >"$consort_report"
+fi
+if [ "$consort_must" = true ]; then
+	read -r consort_problem <"$consort_report"
+	: >"$consort_report"
+	echo "the code has resources.network = false, and the node cannot block network access ($consort_problem)" >&2
+	exit 1
 fi
 exec "$@"

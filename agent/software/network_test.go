@@ -28,6 +28,15 @@ func TestNodeThatCannotCutTheNetwork(t *testing.T) {
 	if why, _ := os.ReadFile(report); string(out) != "ran\n" || err != nil || !strings.Contains(string(why), "unshare") {
 		t.Errorf("output %q, error %v, reason %q; want that the code runs, and the message of unshare", out, err, why)
 	}
+
+	job.MustCutNetwork = true
+	if launch, err = (Setup{}).Launch(t.Context(), job); err != nil {
+		t.Fatal(err)
+	}
+	out, err = exec.Command("unshare", append(forbid, launch.Command([]string{"echo", "ran"})...)...).CombinedOutput()
+	if !strings.HasPrefix(string(out), "the code has resources.network = false") || err == nil {
+		t.Errorf("output %q, error %v; want that a code which forbids the network does not run", out, err)
+	}
 }
 
 func TestRuntimesCutTheNetwork(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"consort/agent/batch"
 	"consort/agent/policy"
@@ -96,6 +97,8 @@ type Job struct {
 	MPI  *MPI // nil: the code has no launcher
 	// CutNetwork leaves the code only the loopback interface, if the node can do that. MPI must be nil.
 	CutNetwork bool
+	// MustCutNetwork means that the code does not start on any other node.
+	MustCutNetwork bool
 
 	Cache policy.Cache // the job's cache folder; a container mounts it on CacheMount
 }
@@ -230,5 +233,6 @@ func (s Setup) cutNetwork(job Job) []string {
 	if runtime := s.container.Container; !job.CutNetwork || runtime == policy.Podman || runtime == policy.Apptainer {
 		return nil
 	}
-	return []string{"/bin/sh", "-c", networkScript, "consort", filepath.Join(job.Dir, "meta", NetworkFile)}
+	report := filepath.Join(job.Dir, "meta", NetworkFile)
+	return []string{"/bin/sh", "-c", networkScript, "consort", report, strconv.FormatBool(job.MustCutNetwork)}
 }

@@ -53,6 +53,11 @@ type LeftOut struct {
 	Why  string // such as "it is a link"
 }
 
+// IsLost reports whether the path would be a result, if the site could read and name it.
+func (l LeftOut) IsLost() bool { return l.Why == unreadable || l.Why == tooLong }
+
+var tooLong = fmt.Sprintf("its path has more than %d bytes or %d components", filelist.MaxPath, filelist.MaxDepth)
+
 // MatchOutputs finds the files of all outputs in the working directory. The result has the order of the definition;
 // files are sorted by path.
 //
@@ -74,14 +79,14 @@ func (d *Definition) MatchOutputs(work WorkFolder, values Values) ([]Match, erro
 				continue
 			}
 			matches[i].Output = o.Name
-			if len(patterns) == 0 {
+			if len(patterns) == 0 || m.isFull() {
 				continue
 			}
 			errs = append(errs, m.match(o, patterns, isGlob, &matches[i]))
-			if m.isFull() {
-				return matches, errors.Join(append(errs, fmt.Errorf("%w: more than %d", ErrTooManyOutputs, MaxOutputFiles))...)
-			}
 		}
+	}
+	if max(m.files, m.folders) > MaxOutputFiles {
+		errs = append(errs, fmt.Errorf("%w: more than %d", ErrTooManyOutputs, MaxOutputFiles))
 	}
 	return matches, errors.Join(append(errs, m.err)...)
 }
@@ -137,7 +142,8 @@ func newMatcher(d *Definition, work WorkFolder) *matcher {
 	return m
 }
 
-func (m *matcher) isFull() bool { return m.files > MaxOutputFiles || m.folders > MaxOutputFiles }
+// isFull ends the search well above the limit, so that one crowded folder does not hide the results that follow it.
+func (m *matcher) isFull() bool { return max(m.files, m.folders) > 10*MaxOutputFiles }
 
 func (m *matcher) match(o *Output, patterns []string, isGlob bool, found *Match) error {
 	var candidates []candidate
@@ -310,8 +316,7 @@ func (m *matcher) addFile(c candidate, found *Match) {
 func (m *matcher) add(c candidate, found *Match) bool {
 	f := MatchedFile{Path: m.storedPath(c.path)}
 	if filelist.CheckPath(f.Path) != nil {
-		found.leaveOut(c.path,
-			fmt.Sprintf("its path has more than %d bytes or %d components", filelist.MaxPath, filelist.MaxDepth))
+		found.leaveOut(c.path, tooLong)
 		return false
 	}
 	if f.Path != c.path {

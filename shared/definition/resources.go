@@ -37,11 +37,12 @@ type Limits struct {
 	OpenMemory bool `json:"open_memory,omitempty"`
 }
 
-// CutsNetwork reports whether sites start the code without a network, where they can. Codes of format 1 keep it,
-// because they were published when the key had no effect.
-func (d *Definition) CutsNetwork() bool {
-	return d.Format >= 2 && d.Limits.NoNetwork || d.WantsIsolation()
-}
+// ForbidsNetwork reports whether the code runs only without a network. Codes of format 1 keep it, because they were
+// published when the key had no effect.
+func (d *Definition) ForbidsNetwork() bool { return d.Format >= 2 && d.Limits.NoNetwork }
+
+// CutsNetwork reports whether sites start the code without a network, where they can.
+func (d *Definition) CutsNetwork() bool { return d.ForbidsNetwork() || d.WantsIsolation() }
 
 // Resources are the resources that one job requests. Cores and GPUs are per task, memory and scratch per node.
 type Resources struct {

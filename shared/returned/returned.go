@@ -70,8 +70,9 @@ type Value struct {
 
 // Set collects the values of one job.
 type Set struct {
-	Values []Value
-	Notes  []string // for the user: what was left out or is in doubt
+	Values  []Value
+	Notes   []string // for the user: what was left out or is in doubt
+	Problem error    // why the values of an output are left out altogether
 
 	Hold *meter.Hold // counts the memory of Read; may be nil
 }
@@ -110,7 +111,8 @@ func (s *Set) Read(d *definition.Definition, output string, file io.Reader) erro
 
 // Unreadable notes that the values of an output are left out.
 func (s *Set) Unreadable(output string, why error) {
-	s.notef("the values of output %s cannot be read: %v", output, why)
+	s.Problem = fmt.Errorf("the values of output %s cannot be read: %w", output, why)
+	s.notef("%v", s.Problem)
 }
 
 func (s *Set) notef(format string, args ...any) {

@@ -80,8 +80,8 @@ func NoteStop(j *job.Job) {
 	}
 }
 
-// NetworkNote begins the note of a job that has a network, although its definition asks for none.
-const NetworkNote = "network access was not blocked, although the code has resources.network = false: "
+// NetworkNote begins the note of a trusted reproduction that has a network.
+const NetworkNote = "network access was not blocked: "
 
 // HashSeedFile in meta/ has one line with the PYTHONHASHSEED that the code has started with.
 const HashSeedFile = "hashseed"

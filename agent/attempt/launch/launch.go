@@ -62,6 +62,9 @@ type Plan struct {
 	OwnBatchJob bool              `json:"ownBatchJob,omitempty"`
 	NoArray     bool              `json:"noArray,omitempty"`
 
+	// HasLeftJobs means that a batch job which the script has submitted works, or may work, in the attempt's directory.
+	HasLeftJobs bool `json:"hasLeftJobs,omitempty"`
+
 	// SeedLine replaces the content of HashSeedFile, which spares the file server eight requests.
 	SeedLine string    `json:"seedLine,omitempty"`
 	Slurm    *SlurmJob `json:"slurm,omitempty"` // only for a job script
@@ -74,11 +77,11 @@ type SlurmJob struct {
 	Logs   []string        `json:"logs,omitempty"`  // patterns of --output and --error, absolute
 	Input  string          `json:"input,omitempty"` // likewise
 
-	SharesCopy bool `json:"sharesCopy,omitempty"` // a job that the script has submitted works in its copy
+	SharesCopy bool `json:"sharesCopy,omitempty"` // only in the journals of earlier agents; see HasLeftJobs
 }
 
 // SharesCopy reports whether a batch job that the code has submitted works in the attempt's directory.
-func (p *Plan) SharesCopy() bool { return p.Slurm != nil && p.Slurm.SharesCopy }
+func (p *Plan) SharesCopy() bool { return p.HasLeftJobs || p.Slurm != nil && p.Slurm.SharesCopy }
 
 // KeepsOrder reports whether no later job may overtake this one.
 func (p *Plan) KeepsOrder() bool { return p.Slurm != nil && slurm.IsSingleton(&p.Slurm.Script) }

@@ -150,13 +150,31 @@ func (s *Steps) CheckResult(ctx context.Context, p launch.Plan, e *workspace.End
 	if err != nil {
 		return nil, err
 	}
-	if err := e.NoteChanges(ctx); err != nil {
+	changed := e.CheckUnchanged(ctx)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	result := e.CheckPackages(s.Judge(ctx, b, p, e))
+	failure, _ := errors.AsType[*job.Failure](result)
+	mayBeUsed := result == nil || failure != nil && failure.Class == definition.ClassStopped
+	if changed != nil && mayBeUsed {
+		return nil, changed
+	}
+	if result != nil {
+		if changed != nil {
+			e.Notes.Add("%v", changed)
+		}
+		return nil, result
+	}
+
+	outputs, err := e.RequireComplete(s.Workspace().Collect(ctx, b, e))
+	if err != nil {
 		return nil, err
 	}
-	if err := e.CheckPackages(s.Judge(ctx, b, p, e)); err != nil {
-		return nil, err
+	if e.Lack != nil {
+		return nil, e.Lack
 	}
-	return e.RequireComplete(s.Workspace().Collect(ctx, b, e))
+	return outputs, e.CheckValues(b.Definition, outputs)
 }
 
 // Judge returns the Failure that follows from the end of the job, or nil.

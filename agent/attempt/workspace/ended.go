@@ -25,8 +25,9 @@ import (
 
 // This file has what is said about an ended job: what has changed at the site meanwhile, and why its code has failed.
 
-// NoteChanges names the files of the site that have changed since their hashes were taken for the provenance.
-func (e *Ended) NoteChanges(ctx context.Context) error {
+// CheckUnchanged returns a Failure if an input or the image has changed since its hash was taken for the provenance. It
+// notes the site's other files that have changed, because the job itself may have written them.
+func (e *Ended) CheckUnchanged(ctx context.Context) error {
 	e.noteSiteFiles(ctx)
 	var changed []string
 	for _, l := range e.Linked {
@@ -39,14 +40,14 @@ func (e *Ended) NoteChanges(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	e.Notes.ListAs(siteapi.NoteDoubt,
-		"the site's copies of these inputs changed while the job waited or ran, so the "+
-			"data that the code read may not match the recorded SHA-256", slices.Compact(changed), "")
+	if changed != nil {
+		return job.Failf(definition.ClassSiteTransient, "the site's copies of these inputs changed while the job waited or "+
+			"ran, so the code may have read a mixture of two versions: %.500s", strings.Join(slices.Compact(changed), ", "))
+	}
 	if imageErr != nil {
 		e.Logger.Warn("a job's container image has changed", "image", e.Image.Path, "error", imageErr)
-		e.Notes.AddAs(siteapi.NoteDoubt, "the site's copy of the container image has changed, so the image that the "+
-			"job used may not have been %s",
-			e.Image.Digest)
+		return job.Failf(definition.ClassSiteTransient, "the site's copy of the container image %s changed while the job "+
+			"waited or ran", e.Image.Digest)
 	}
 	return nil
 }

@@ -13,9 +13,9 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/jobfile"
-	"consort/agent/policy"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/returned"
 	"consort/shared/siteapi"
 )
 
@@ -86,35 +86,6 @@ func (o *OnDisk) ReadWork(d *definition.Definition, read func(definition.WorkFol
 	return nil
 }
 
-// CheckOutputLimits returns a Failure if the outputs exceed a limit of the user, the definition or the site.
-func (o *OnDisk) CheckOutputLimits(all []job.Output) error {
-	var bytes int64
-	count := 0
-	for _, f := range all {
-		if !filelist.IsFolder(f.Path) {
-			bytes, count = bytes+f.Size, count+1
-		}
-	}
-
-	files := definition.MaxOutputFiles
-	if o.Lease.MaxFiles > 0 {
-		files = min(files, o.Lease.MaxFiles)
-	}
-
-	if count > files {
-		return job.Failf(definition.ClassQuota, "the job produced %d files; the limit is %d", count, files)
-	}
-
-	if most := o.Lease.MaxBytes; most > 0 && bytes > most {
-		return job.Failf(definition.ClassQuota, "the job's outputs have %d bytes; the limit is %d", bytes, most)
-	}
-
-	if most := o.MaxOutput; most > 0 && bytes > most {
-		return o.PolicyFailure(policy.TooLarge(o.Rule, bytes, most))
-	}
-	return nil
-}
-
 // RequireComplete takes the results of Collect. It returns a Failure if an output is missing or a limit is exceeded.
 func (o *OnDisk) RequireComplete(c Collected, err error) ([]job.Output, error) {
 	if err != nil {
@@ -129,7 +100,8 @@ func (o *OnDisk) RequireComplete(c Collected, err error) ([]job.Output, error) {
 	return c.Files, nil
 }
 
-// checkLeftOut sets LeftBehind if a path that is not delivered has content, unlike a link or a pipe.
+// checkLeftOut sets LeftBehind if a path that is not delivered has content, unlike a link or a pipe. The job fails if
+// that path is a result, and is not hidden.
 func (e *Ended) checkLeftOut(work fs.FS, matches []definition.Match, missing error) {
 	if errors.Is(missing, definition.ErrTooManyOutputs) {
 		e.LeftBehind = true
@@ -137,12 +109,43 @@ func (e *Ended) checkLeftOut(work fs.FS, matches []definition.Match, missing err
 	for _, m := range matches {
 		for _, l := range m.LeftOut {
 			info, err := fs.Lstat(work, l.Path)
-			if err != nil || info.IsDir() || info.Mode().IsRegular() {
-				e.LeftBehind = true
-				return
+			if err == nil && !info.IsDir() && !info.Mode().IsRegular() {
+				continue
+			}
+			e.LeftBehind = true
+			if l.IsLost() && !strings.Contains("/"+l.Path, "/.") {
+				e.Lacks("the output %.300q is not delivered, because %s", l.Path, l.Why)
 			}
 		}
 	}
+}
+
+// CheckValues returns a Failure if a job's returned values cannot be read. Outside the rows of a sweep, the values.json
+// of a script is an ordinary file, which may have any content.
+func (e *Ended) CheckValues(d *definition.Definition, all []job.Output) error {
+	if d.Script != nil && (e.Lease.Row == "" || d.IsArray()) {
+		return nil
+	}
+	var set returned.Set
+	for _, f := range all {
+		if o := d.Output(f.Output); o == nil || !o.Values {
+			continue
+		}
+		if filelist.IsFolder(f.Path) {
+			return job.Failf(definition.ClassDefinition, "the values of output %s cannot be read: it is a folder", f.Output)
+		}
+
+		file, _, err := e.Dir.Open(filepath.Join(e.Work(), f.LocalPath()))
+		if err != nil {
+			continue // the upload reports that
+		}
+		_ = set.Read(d, f.Output, file) // likewise
+		file.Close()
+		if set.Problem != nil {
+			return job.Failf(definition.ClassDefinition, "%.500s", set.Problem)
+		}
+	}
+	return nil
 }
 
 // noteOutputs names the paths that are not delivered, or under another name. If the notes have no room for all, the

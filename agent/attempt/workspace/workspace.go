@@ -144,6 +144,15 @@ type Ended struct {
 	EndedByAgent *job.Failure // why the agent cancelled the job, or nil
 	IsAdopted    bool         // the journal was lost, and the attempt was found again
 	SharesCopy   bool         // a batch job that the code has submitted works in its directory
+
+	Lack error // the first Failure of Lacks
+}
+
+// Lacks records that the user does not get something that the code has written. The job then fails, and delivers the rest.
+func (e *Ended) Lacks(format string, args ...any) {
+	if e.Lack == nil {
+		e.Lack = job.Failf(definition.ClassDefinition, format, args...)
+	}
 }
 
 // Findings is what a job has done to its files, apart from its outputs. The JSON is a released format.

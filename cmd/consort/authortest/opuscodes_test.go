@@ -174,12 +174,16 @@ func TestResultsOfImportedCodeWithVariablesInTheirPaths(t *testing.T) {
 	code := opusCode{
 		parameters: `<PARAM name="n" value="1"/>`,
 		generated: opusEntry("map", "$wd/out.fits", "", "") + opusEntry("logs", "*/$n.log", "", "") +
-			opusEntry("first", "a/$n.log", "", "") + opusEntry("outside", "$jd/$n.txt", "", ""),
-		script: `echo map >out.fits; mkdir a b; echo a >a/1.log; echo b >b/1.log; echo x >$jd/1.txt`,
+			opusEntry("first", "a/$n.log", "", ""),
+		script: `echo map >out.fits; mkdir a b; echo a >a/1.log; echo b >b/1.log`,
 	}.imported(t)
 	wantRun(t, code, nil, "map map.result/out.fits: map", "logs logs.result/a_1.log: a", "logs logs.result/b_1.log: b",
 		"first first.result/1.log: a")
-	user{t: t}.want(0, `is outside the working directory: "1.txt" of result outside`, "definition try", code)
+
+	outside := opusCode{
+		parameters: `<PARAM name="n" value="1"/>`, generated: opusEntry("outside", "$jd/$n.txt", "", ""), script: "echo x >$jd/1.txt",
+	}.imported(t)
+	user{t: t}.want(1, `the result outside lacks "1.txt"`, "definition try", outside)
 
 	quiet := opusCode{
 		parameters: `<PARAM name="to" value="../tmp"/>`, generated: opusEntry("out", "$to/a.txt", "", ""),

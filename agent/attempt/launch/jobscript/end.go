@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -47,26 +46,8 @@ func (l *Launch) Finish(_ context.Context, p launch.Plan, on *workspace.OnDisk, 
 	}
 	l.Watch(batch.Ending)
 
-	if l.noteLeftJobs(ended) {
-		p.Slurm = new(*p.Slurm)
-		p.Slurm.SharesCopy = true
-		l.Notes.Add("these Slurm jobs run in the job's copy of your files, so their outputs remain at the site, in "+
-			"%s; use --chdir to run such a script in a directory on the cluster", p.Slurm.Script.StartDir)
-	}
+	p.HasLeftJobs = launch.NoteLeftJobs(l.Job, ended.LeftJobs(), p.Slurm.Script.StartDir)
 	return p
-}
-
-// noteLeftJobs warns of batch jobs that the script has submitted, and reports whether one works in its copy.
-func (l *Launch) noteLeftJobs(ended *batch.Job) (usesCopy bool) {
-	var ids []string
-	for _, job := range ended.LeftJobs() {
-		id, _, _ := strings.Cut(job.ID, "_") // a whole array
-		ids = append(ids, id)
-		usesCopy = usesCopy || !job.HasEnded && job.WorksIn(l.Dir.Work())
-	}
-	slices.Sort(ids)
-	l.Notes.List("Consort does not track the Slurm jobs that the script submitted", slices.Compact(ids), "")
-	return usesCopy
 }
 
 func (l *Launch) Judge(b *definition.Bundle, p launch.Plan, e *workspace.Ended, endOfPart func() error) error {

@@ -18,6 +18,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/software"
 	"consort/shared/definition"
+	"consort/shared/ids"
 )
 
 // Launch implements launch.Launch.
@@ -33,7 +34,12 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 	p := batch.Program{Args: slices.Concat(r.Enter, r.Argv), Env: r.Env, HasTasks: d.Run.Launcher != "", Srun: l.Wrapper.Srun}
 	plan.AskedVersions, p.Reports = launch.VersionCommands(d, site.Software)
 
-	needs := software.Job{Env: p.Env, CutNetwork: !plan.CutNetwork && l.cutsNetworkOnNode(d)}
+	needs := software.Job{Env: p.Env}
+	if !plan.CutNetwork {
+		if err := l.cutNetworkOnNode(d, &needs); err != nil {
+			return plan, err
+		}
+	}
 	if p.HasTasks {
 		needs.MPI = l.mpi(d, r.RunLimit())
 	}
@@ -84,16 +90,21 @@ func (l *Launch) mpi(d *definition.Definition, limit time.Duration) *software.MP
 	return mpi
 }
 
-// cutsNetworkOnNode reports whether the commands before the code can cut the network, if the code wants that.
-func (l *Launch) cutsNetworkOnNode(d *definition.Definition) bool {
-	if !d.CutsNetwork() {
-		return false
+// cutNetworkOnNode lets the commands before the code cut the network, if the code wants that.
+func (l *Launch) cutNetworkOnNode(d *definition.Definition, needs *software.Job) error {
+	const why = "the tasks of a parallel job need the network to reach each other"
+	switch isParallel := d.Run.Launcher != "" || l.Lease.Resources.Nodes > 1; {
+	case !d.CutsNetwork():
+	case !isParallel:
+		needs.CutNetwork = true
+		needs.MustCutNetwork = d.ForbidsNetwork()
+	case d.ForbidsNetwork():
+		return job.Failf(definition.ClassSiteConfig, "site %s cannot run a code with resources.network = false, because %s; "+
+			"the code's author can remove that key", l.Site, why)
+	default:
+		l.Notes.Add("%s%s", launch.NetworkNote, why)
 	}
-	if d.Run.Launcher != "" || l.Lease.Resources.Nodes > 1 {
-		l.Notes.Add("%sthe tasks of a parallel job need the network to reach each other", launch.NetworkNote)
-		return false
-	}
-	return true
+	return nil
 }
 
 // The default for PYTHONHASHSEED is set last, and only if the variable is unset. Unlike other defaults, it must not
@@ -127,7 +138,19 @@ func (l *Launch) OpenLog(name string) (*os.File, *io.SectionReader, error) {
 	return f, io.NewSectionReader(f, 0, size), err
 }
 
-func (l *Launch) Finish(_ context.Context, p launch.Plan, _ *workspace.OnDisk, _ *batch.Job, _ batch.Record) launch.Plan {
+// Finish looks for the batch jobs that a script has left in its copy of the project. A sandbox has no sbatch.
+func (l *Launch) Finish(ctx context.Context, p launch.Plan, on *workspace.OnDisk, ended *batch.Job, _ batch.Record) launch.Plan {
+	hasCopy := on.Nest != "" && on.Start == nil
+	if !hasCopy || l.InSandbox(p.Sandbox) || ended == nil || !l.Dir.HasStarted() {
+		return p
+	}
+	if !ended.AwaitOtherJobs(ctx) {
+		p.HasLeftJobs = ids.IsPersonal(l.Site) // only such a site can keep the directory
+		return p
+	}
+
+	left := slices.DeleteFunc(ended.LeftJobs(), func(other batch.OtherJob) bool { return other.HasEnded })
+	p.HasLeftJobs = launch.NoteLeftJobs(l.Job, left, on.Work())
 	return p
 }
 
@@ -136,5 +159,12 @@ func (l *Launch) Judge(b *definition.Bundle, p launch.Plan, e *workspace.Ended, 
 		return err
 	}
 	launch.NoteEnd(p, e)
-	return launch.FailureOf(b.Definition, p, e, endOfPart)
+	if err := launch.FailureOf(b.Definition, p, e, endOfPart); err != nil {
+		return err
+	}
+	if p.HasLeftJobs && !ids.IsPersonal(l.Site) {
+		return job.Failf(definition.ClassDefinition, "the script has submitted Slurm jobs that work in its directory, and "+
+			"site %s deletes that directory now; call sbatch with --wait, or use a personal site", l.Site)
+	}
+	return nil
 }

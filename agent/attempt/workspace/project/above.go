@@ -104,6 +104,7 @@ func collectAbove(e *workspace.Ended) {
 
 	if failed != nil {
 		e.LeftBehind = true
+		e.Lacks("files that the script has written above its working directory cannot be delivered")
 		e.Notes.List("not delivered, because the site could not move these files from above the working directory "+
 			"into the job's results", failed, "")
 	}

@@ -48,6 +48,9 @@ func withHomeArchive(ctx context.Context, e *workspace.Ended, outputs []job.Outp
 	}
 	if err != nil {
 		noteLostHome(ctx, e, err)
+		if len(paths) > 0 && !strings.HasPrefix(paths[0], ".") { // the hidden ones come last
+			e.Lacks("the files that the script has saved in its temporary home directory cannot be stored")
+		}
 		return outputs
 	}
 
@@ -80,7 +83,7 @@ func savedFiles(home *os.Root) (paths []string, bytes int64, _ error) {
 		if err != nil {
 			return err
 		}
-		if e.Type() != fs.ModeSymlink && info.Mode()&0o400 == 0 {
+		if e.Type() != fs.ModeSymlink && isLocked(info) {
 			_ = home.Chmod(p, readable(info)) // otherwise reading it fails
 		}
 

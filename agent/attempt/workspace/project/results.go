@@ -18,7 +18,6 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/sbatch"
 	"consort/shared/script"
-	"consort/shared/siteapi"
 )
 
 // This file puts the outputs into a directory that the owner of a personal site has chosen.
@@ -67,10 +66,12 @@ func leaveAtSite(ctx context.Context, e *workspace.Ended, d *definition.Definiti
 		delete(report.Paths, delivery.Leftover)
 	}
 	noteDelivery(o, outputs, report)
+	if beside := report.Paths[delivery.BesideProtected]; len(beside) > 0 {
+		e.Lacks("an output could not take its place in %s, and was saved as %.300q", to.Dir, beside[0])
+	}
 	if err != nil {
 		if ctx.Err() == nil {
-			o.Notes.AddAs(siteapi.NoteDoubt, "not all outputs could be written to %s, so they were uploaded to the "+
-				"server: %v", to.Dir, err)
+			e.Lacks("not all outputs could be written to %s, so they were uploaded to the server: %v", to.Dir, err)
 		}
 		return all
 	}

@@ -21,11 +21,16 @@ func saveStdout(e *workspace.Ended, s *definition.Script) {
 		log.Close()
 		err = placeStdout(e, s.Stdout, size)
 	}
-	if err != nil {
-		e.Notes.Add("the standard output is only in the log, and not in %.200q: %v",
-			script.ResultPath(s.Directory, s.Stdout), err)
+
+	const problem = "the standard output is only in the log, and not in %.200q: %v"
+	if errors.Is(err, errOwnFile) {
+		e.Notes.Add(problem, script.ResultPath(s.Directory, s.Stdout), err)
+	} else if err != nil {
+		e.Lacks(problem, script.ResultPath(s.Directory, s.Stdout), err)
 	}
 }
+
+var errOwnFile = errors.New("the script has written that file itself")
 
 func placeStdout(e *workspace.Ended, stored string, size int64) error {
 	work, err := e.Dir.OpenFolder(e.Work())
@@ -38,7 +43,7 @@ func placeStdout(e *workspace.Ended, stored string, size int64) error {
 		if size == 0 || size == info.Size() { // nothing is lost, or this is the copy of an earlier call
 			return nil
 		}
-		return errors.New("the script has written that file itself")
+		return errOwnFile
 	}
 	if err := work.MkdirAll(path.Dir(stored), 0o700); err != nil {
 		return err

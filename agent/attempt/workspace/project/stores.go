@@ -85,6 +85,12 @@ func deliverWithStores(
 	}
 	o.Notes.List("these stores lack the changes of earlier tasks, which had other metadata or another version of the store; "+
 		"run all tasks with --again", unfit, "")
+	if unfit != nil {
+		o.Lacks("the store %.300s lacks the changes of earlier tasks; run all tasks with --again", unfit[0])
+	}
+	if contested != nil && !strings.HasPrefix(owners[task], array+" ") {
+		o.Lacks("two tasks have written different versions of %.300s; give each task its own chunks", contested[0])
+	}
 	o.Notes.List("another task, or an earlier run of this one, has changed these files of a store too", contested, "")
 	d, report, err := to.Deliver(ctx, slices.DeleteFunc(outputs, func(f *delivery.File) bool { return omitted[f] }))
 

@@ -86,10 +86,14 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, notes := t.TempDir(), ""
+			hasFailed := false
 			for i, task := range c.tasks {
 				j := jobtest.New(t)
 				j.Lease.Job = fmt.Sprint("j", i)
 				j.Lease.Sweep = task.array
+				if task.array != "" {
+					j.Lease.Row = fmt.Sprint(i)
+				}
 				text := fmt.Sprintf("script.site = { name = 'tycho.ada', results = %q }\n", dir)
 				if task.array != "" {
 					text += "run.environment.SLURM_ARRAY_JOB_ID = '7'"
@@ -101,6 +105,10 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 					workspacetest.WantOutputs(t, newCopy(j), b, e)
 				}
 				notes += jobtest.Notes(j) + "\n"
+				hasFailed = hasFailed || e.Lack != nil
+			}
+			if hasFailed != (c.note != "") {
+				t.Errorf("a task has failed: %t, want that only with a warning", hasFailed)
 			}
 
 			wantFiles(t, dir+"/z", c.want)

@@ -115,13 +115,19 @@ func unlockOutputs(e *workspace.Ended, matches []definition.Match) (hasUnlocked 
 
 	for _, m := range matches {
 		for _, l := range m.LeftOut {
-			info, err := work.Lstat(l.Path)
-			if err == nil && info.Mode()&0o400 == 0 && work.Chmod(l.Path, readable(info)) == nil {
-				hasUnlocked = true
+			for _, p := range []string{path.Dir(l.Path), l.Path} {
+				info, err := work.Lstat(p)
+				if err == nil && isLocked(info) && work.Chmod(p, readable(info)) == nil {
+					hasUnlocked = true
+				}
 			}
 		}
 	}
 	return hasUnlocked
+}
+
+func isLocked(info fs.FileInfo) bool {
+	return info.Mode()&0o400 == 0 || info.IsDir() && info.Mode()&0o100 == 0
 }
 
 func readable(info fs.FileInfo) fs.FileMode {

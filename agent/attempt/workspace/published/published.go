@@ -118,7 +118,9 @@ func noteLackingResults(e *workspace.Ended, d *definition.Definition, values def
 	for i := range d.Outputs {
 		o := &d.Outputs[i]
 		files := printed[o.Name]
-		if files == nil { // the script may have sent its standard error elsewhere
+		if files != nil {
+			e.Lacks("the result %s lacks %.300q, because that path is outside the working directory", o.Name, filepath.Base(files[0]))
+		} else { // the script may have sent its standard error elsewhere
 			files = slices.DeleteFunc(d.LateFiles(o, values), filepath.IsLocal)
 		}
 		for _, file := range files {

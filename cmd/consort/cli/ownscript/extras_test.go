@@ -92,7 +92,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 			files: "git init -q; git init -q sub; echo import keys >a.py; echo keys.py >sub/.gitignore; touch sub/keys.py",
 			sent:  "a.py, sub/", lacksData: true,
 		},
-		{name: "login in pip.conf", files: inRepository("echo 'index-url = https://u:key@example.org/s' >pip.conf"),
+		{name: "key in pip.conf", files: inRepository("echo 'index-url = https://example.org/s?token=k3y4k3y4k3y4' >pip.conf"),
 			sent: "../pip.conf", note: "../pip.conf"},
 		{
 			name: "program for macOS above", files: inRepository(`printf '\xcf\xfa\xed\xfe' >model; echo model >work/m.sh`),

@@ -16,6 +16,7 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
+	"consort/shared/userapi"
 )
 
 var ofOtherSystems = lazyregexp.New(`(?m)^#(PBS|OAR|BSUB|\$) +-`)
@@ -54,7 +55,8 @@ func (s *Script) obeyDirectives() error {
 		return s.leaveToSlurm()
 	}
 
-	if a.InPlace == nil && submitsJobs.Match(j.text) {
+	isObserved := slices.ContainsFunc(a.Sites, func(site userapi.Site) bool { return a.hasSlurm(site.Name) })
+	if a.InPlace == nil && !isObserved && submitsJobs.Match(j.text) {
 		s.Notef("Warning: %s calls sbatch. The job's directory is deleted when the job ends, so those sbatch "+
 			"calls need --wait or --chdir.", j.name)
 	}
