@@ -15,7 +15,7 @@ func TestJobThatLosesSomethingFails(t *testing.T) {
 	w.start()
 	for _, c := range []struct{ output, script, want string }{
 		{"file = 'v.json'\nvalues = true", "echo '{' >v.json", "the values of output more cannot be read"},
-		{"file = 'snap/*'\nmultiplicity = '*'", "mkdir snap; echo >snap/a; chmod 0 snap/a", `"snap/a" is not delivered`},
+		{"file = 'snap/*'\nmultiplicity = '*'", `d=snap/$(seq -s/ 40); mkdir -p $d; echo >$d/a`, "is not delivered, because its path"},
 		{"file = 'snap/*'\nmultiplicity = '*'", "mkdir snap; seq 25 >snap/a; seq 2 >snap/b", "the limit is 100"},
 	} {
 		code := agenttest.Code("seq 30 >answer.txt; " + c.script)

@@ -545,7 +545,7 @@ func TestIncompleteOutputs(t *testing.T) {
 		{"failed", w.c.Lease(agenttest.Code(some + "exit 2")), "user", 2},
 		{"a required output is missing", w.c.Lease(agenttest.Code(some)), "definition", 2},
 		{"another attempt follows", retried, "site-transient", 0},
-		{"over the limits", many, "quota", 0},
+		{"over the limits", many, "quota", 2},
 		{"unreadable", w.c.Lease(agenttest.Code(some + "rm parts/1.txt; mkfifo parts/1.txt; exit 2")), "user", 1},
 		{"none", w.c.Lease(agenttest.Code("exit 2")), "user", 0},
 	} {

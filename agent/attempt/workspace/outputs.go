@@ -15,7 +15,9 @@ import (
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 	"consort/shared/returned"
+	"consort/shared/script"
 	"consort/shared/siteapi"
 )
 
@@ -31,7 +33,7 @@ func (e *Ended) MatchOutputs(d *definition.Definition, match Matcher) (Collected
 	err := e.ReadWork(d, func(work definition.WorkFolder, values definition.Values) {
 		matches, missing = match(work, values)
 		e.noteDeliveredInputs(d, work, values, matches)
-		e.checkLeftOut(work.FS, matches, missing)
+		e.checkLeftOut(d, work.FS, matches, missing)
 	})
 	if err != nil {
 		return Collected{}, err
@@ -100,9 +102,11 @@ func (o *OnDisk) RequireComplete(c Collected, err error) ([]job.Output, error) {
 	return c.Files, nil
 }
 
+var hiddenName = lazyregexp.New(`(^|/)\.[^./]`)
+
 // checkLeftOut sets LeftBehind if a path that is not delivered has content, unlike a link or a pipe. The job fails if
-// that path is a result, and is not hidden.
-func (e *Ended) checkLeftOut(work fs.FS, matches []definition.Match, missing error) {
+// that path is a result, unless it is a hidden file of a script.
+func (e *Ended) checkLeftOut(d *definition.Definition, work fs.FS, matches []definition.Match, missing error) {
 	if errors.Is(missing, definition.ErrTooManyOutputs) {
 		e.LeftBehind = true
 	}
@@ -113,7 +117,8 @@ func (e *Ended) checkLeftOut(work fs.FS, matches []definition.Match, missing err
 				continue
 			}
 			e.LeftBehind = true
-			if l.IsLost() && !strings.Contains("/"+l.Path, "/.") {
+			isHidden := d.Script != nil && hiddenName.MatchString(script.ResultPath(d.Script.Directory, l.Path))
+			if l.IsLost() && !isHidden {
 				e.Lacks("the output %.300q is not delivered, because %s", l.Path, l.Why)
 			}
 		}

@@ -183,7 +183,7 @@ func TestResultsOfImportedCodeWithVariablesInTheirPaths(t *testing.T) {
 	outside := opusCode{
 		parameters: `<PARAM name="n" value="1"/>`, generated: opusEntry("outside", "$jd/$n.txt", "", ""), script: "echo x >$jd/1.txt",
 	}.imported(t)
-	user{t: t}.want(1, `the result outside lacks "1.txt"`, "definition try", outside)
+	user{t: t}.want(3, `the result outside lacks "1.txt"`, "definition try", outside)
 
 	quiet := opusCode{
 		parameters: `<PARAM name="to" value="../tmp"/>`, generated: opusEntry("out", "$to/a.txt", "", ""),

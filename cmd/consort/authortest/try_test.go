@@ -72,10 +72,10 @@ func TestTryShowsValues(t *testing.T) {
 	u := user{t: t}
 	text := strings.Replace(source("mine", "1", ""), "main = true",
 		"main = true, values = true, value = [{ name = 'p', unit = 'd' }]", 1)
-	for file, want := range map[string]string{
-		`{"p": 11.0, "p_err": 0.5}`: "11.0 ± 0.5  d", `{"p"`: "the values of output answer cannot be read",
-	} {
+	try := func(status int, want, file string) {
 		code := folder(t, text, "echo '"+file+"' >answer.txt")
-		u.want(0, want, "definition try", code, "-d", filepath.Join(t.TempDir(), "try"))
+		u.want(status, want, "definition try", code, "-d", filepath.Join(t.TempDir(), "try"))
 	}
+	try(0, "11.0 ± 0.5  d", `{"p": 11.0, "p_err": 0.5}`)
+	try(3, "the values of output answer cannot be read", `{"p"`)
 }

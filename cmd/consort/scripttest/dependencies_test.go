@@ -58,8 +58,11 @@ func TestDependenciesOfProject(t *testing.T) {
 func TestLoginInList(t *testing.T) {
 	u := atDev(t)
 	u.ok(`git init -q ..; echo 'url="http://u:hush@example.org/"' | tee ../uv.lock >../pyproject.toml
-		echo '-i http://u:${TOKEN}@example.org/?token=${TOKEN}' >../requirements.txt; git add ../uv.lock ../*.toml ../*.txt
-		consort -q run --packages none sh -c 'echo 1 >out'`, "key in a URL: ../pyproject.toml, ../uv.lock.")
+		echo '-i http://u:${TOKEN}@example.org/?token=${TOKEN}' >../requirements.txt; git add ../uv.lock ../*.toml ../*.txt`)
+	const run = "consort -q run --packages none sh -c 'echo 1 >out'"
+	u.want(125, run, "../pyproject.toml has a password in a URL", "!hush")
+	u.ok(`echo 'url="http://example.org/?token=k3y4k3y4k3y4"' | tee ../uv.lock >../pyproject.toml; `+run,
+		"key in a URL: ../pyproject.toml, ../uv.lock.")
 	u.ok(export+"out --with ../uv.lock --allow-secrets", "uv.lock: a URL with a password or key")
 }
 

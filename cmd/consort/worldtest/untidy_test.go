@@ -210,6 +210,15 @@ func (c *untidyCode) check(u *user) {
 	s := submission(fmt.Sprint("untidy-", c.format))
 	s.Uploads = []userapi.Upload{upload("plan", "plan.sh", []byte(c.script.String()))}
 	ref := u.submit(s)
+	eventually(u, "the job has ended", func() error {
+		if phase := uws.Phase(u.job(ref).Phase); !phase.Final() {
+			return fmt.Errorf("it is %s", phase)
+		}
+		return nil
+	})
+	if strings.Contains(fmt.Sprint(u.job(ref).Notes), "because it cannot be read") { // an output is lost
+		c.phase = uws.Error
+	}
 	doc := u.wait(ref, c.phase)
 	// A repeated step would take minutes.
 	if took := doc.EndTime.Sub(doc.CreationTime); took > time.Minute {
