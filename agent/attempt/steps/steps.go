@@ -167,14 +167,11 @@ func (s *Steps) CheckResult(ctx context.Context, p launch.Plan, e *workspace.End
 		return nil, result
 	}
 
-	outputs, err := e.RequireComplete(s.Workspace().Collect(ctx, b, e))
+	found, err := s.Workspace().Collect(ctx, b, e)
 	if err != nil {
 		return nil, err
 	}
-	if e.Lack != nil {
-		return nil, e.Lack
-	}
-	return outputs, e.CheckValues(b.Definition, outputs)
+	return found.Files, e.CheckOutputs(b.Definition, found)
 }
 
 // Judge returns the Failure that follows from the end of the job, or nil.

@@ -86,8 +86,7 @@ func (r *run) checkTried(ctx context.Context, e *workspace.Ended, b *definition.
 	if err := r.Judge(ctx, b, r.prepared.Plan, e); err != nil {
 		return err
 	}
-	_, err = e.RequireComplete(found, nil)
-	return err
+	return e.CheckOutputs(d, found)
 }
 
 // copyLogsUntilEnd waits for the end of the job. When ctx ends, it cancels the job and still waits.

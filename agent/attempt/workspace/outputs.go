@@ -125,9 +125,20 @@ func (e *Ended) checkLeftOut(d *definition.Definition, work fs.FS, matches []def
 	}
 }
 
-// CheckValues returns a Failure if a job's returned values cannot be read. Outside the rows of a sweep, the values.json
+// CheckOutputs returns a Failure unless the user gets all that a successful code has produced.
+func (e *Ended) CheckOutputs(d *definition.Definition, found Collected) error {
+	if _, err := e.RequireComplete(found, nil); err != nil {
+		return err
+	}
+	if e.Lack != nil {
+		return e.Lack
+	}
+	return e.checkValues(d, found.Files)
+}
+
+// checkValues returns a Failure if a job's returned values cannot be read. Outside the rows of a sweep, the values.json
 // of a script is an ordinary file, which may have any content.
-func (e *Ended) CheckValues(d *definition.Definition, all []job.Output) error {
+func (e *Ended) checkValues(d *definition.Definition, all []job.Output) error {
 	if d.Script != nil && (e.Lease.Row == "" || d.IsArray()) {
 		return nil
 	}
