@@ -31,11 +31,11 @@ func keepsQueue(t *testing.T, c *cluster) {
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
 		"files": placesFilesInTurn, "requeue": refusesRequeuedTask, "again": replacesRunningArray,
 		"turns": keepsTurnsAfterRetry, "awaited": abortsAwaitedTask, "byid": protectsFollowerBySlurmID,
-		"hold": keepsHoldAfterRetry, "own pause": endsOwnPause,
+		"hold": keepsHoldAfterRetry, "own pause": endsOwnPause, "left": keepsCopyForLeftJob,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again", "awaited", "hold")
+				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again", "awaited", "hold", "left")
 				test(c.ada.in(t))
 			})
 		})
@@ -256,4 +256,13 @@ func TestLargeArray(t *testing.T) {
 
 	u.ok(in + "consort sbatch -J odd --name odd --hold --array=1-4999:2 --wrap true; consort sweep abort odd")
 	u.until("[ -z \"$(squeue -h -n odd)\" ]")
+}
+
+// keepsCopyForLeftJob: the script has no #SBATCH line, and no line of it begins with sbatch.
+func keepsCopyForLeftJob(u *user) {
+	u.ok(`mkdir ~/left; cd ~/left; printf '%s\n' '#!/bin/sh' 'echo ran >ran' >work.slurm
+		echo 'env sbatch --hold --mem=100 -J left work.slurm' >go.sh; consort run --memory 100MiB go.sh`,
+		"their outputs remain at the site", "!calls sbatch")
+	u.ok(`squeue -hn left -o %Z >~/left/dir; scontrol release "$(squeue -hn left -o %i)"`)
+	u.until(`test -e "$(cat ~/left/dir)/ran"`)
 }

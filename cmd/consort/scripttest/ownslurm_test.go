@@ -27,11 +27,6 @@ func slurmOpensLogs(u, ada *user) {
 		"consort run job.slurm; cat slurm-*.out", "does not track the Slurm jobs", "use --chdir", "Submitted batch job",
 		`after the script ended: "first"`)
 	ada.ok(`test -e "$(squeue -hn successor -o %Z)/first"; scancel -n successor`)
-
-	u.ok(`mkdir plain; cd plain; printf '#!/bin/sh\necho ran >ran\n' >work.slurm
-		echo 'env sbatch --hold --mem=100 -J left work.slurm' >go.sh; consort run go.sh`, "their outputs remain at the site")
-	ada.ok(`squeue -hn left -o %Z >~/left; scontrol release "$(squeue -hn left -o %i)"`)
-	ada.until(`test -e "$(cat ~/left)/ran"`)
 }
 
 // requeueWithoutJournal kills the agent, and deletes its journal, while a requeued job waits.
