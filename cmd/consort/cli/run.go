@@ -52,6 +52,9 @@ type scriptRun struct {
 	hasSent  bool
 	uploaded filelist.List // by the last upload
 
+	ignored      ignoredFiles
+	acceptsLarge bool // the user has seen the size of the upload, and has agreed
+
 	keepsRows bool // a sweep gets a new version, because of changed files that no row has read
 
 	staysPlain bool // the script is not sealed
@@ -79,14 +82,14 @@ type scriptRun struct {
 const runHelp = `Run a script at a site, without changing it. Put the options of this command before the script; everything after the
 script is passed to it. The site's policy must list your key ("consort key"). "consort dev" does that for you.
 
-The job gets a copy of the project: the working directory without hidden and ignored files, the other files that git
-tracks, the outputs of your earlier jobs, and every file named on the command line. Files that the server already has
+The job gets a copy of the project: its visible files that git does not ignore, the outputs of your earlier jobs, and
+every file named on the command line. You are asked once which ignored files it needs. Files that the server already has
 are not uploaded again. Dependencies come from the script's PEP 723 metadata, or from a file such as pyproject.toml,
 requirements.txt or environment.yml. An argument consort:JOB/RESULT is replaced by the path of that result, and
 sweep:NAME/RESULT by one path for each row.
 
-The table [run] of consort.toml, at the top of the project, has defaults for --with, --without, --packages, --site and
-the resources. Facts about the project are printed when they are new, after a failure, and with --dry-run.
+The table [run] of consort.toml, at the top of the project, has defaults for --with, --without, --no-ignored,
+--packages, --site and the resources. --dry-run lists what is not uploaded.
 
 The command shows the job's log, and then downloads its new and changed files, even after a failure. A file that you have
 edited meanwhile is kept, and files that are replaced move to .consort-replaced. Hidden files, code and files
@@ -134,6 +137,7 @@ func (r *scriptRun) addFlags() {
 	flags.SetInterspersed(false)
 	flags.StringArrayVar(&asked.With, "with", nil, "also upload this `path`; repeatable")
 	flags.StringArrayVar(&asked.Without, "without", nil, "do not upload files that match this `pattern`; repeatable")
+	r.addIgnoredFlags()
 	flags.BoolVar(&asked.OnlyNamed, "only-named", false, "upload only the script, its modules and the files on the command line")
 	flags.BoolVar(&r.abortOnExit, "abort-on-exit", false, "abort the job when this command is interrupted or terminated")
 	flags.StringArrayVar(&asked.Fetch, "fetch", nil, "also download hidden files or code that match this "+
@@ -245,8 +249,6 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 	}
 	r.openNews()
 	defer r.news.Save()
-	release := r.holdNotes()
-	defer release()
 	if err := r.applyProjectOptions(); err != nil {
 		return err
 	}
@@ -281,7 +283,7 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 		start = r.runSweep
 	}
 	for {
-		if err := start(ctx); !errors.Is(err, errScriptChanged) {
+		if err := start(ctx); !errors.Is(err, errFilesVanished) {
 			return err
 		}
 	}
@@ -347,6 +349,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 		return err
 	}
 	r.leaveResourcesToRows()
+	r.readIgnoredFlags(ctx)
 	if r.script, err = ownscript.Read(ctx, *asked); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ type optionGroup struct {
 // runOptions are the sections of "consort run --help". TestRunOptionsAreGrouped fails for a flag without a section.
 var runOptions = []optionGroup{
 	{"Common options", "cores memory duration site dir detach attach dry-run yes help"},
-	{"Files to upload and download", "with without only-named fetch resend"},
+	{"Files to upload and download", "with without with-ignored without-ignored no-ignored only-named fetch resend"},
 	{"Dependencies and environment", "packages update-packages image software env secret"},
 	{"Parameter scans (sweeps)", "name each rows column parallel max-failures replace only-failed again"},
 	{"More resources", "gpus nodes tasks scratch more-memory param"},

@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
@@ -43,31 +42,11 @@ func scriptAmong(words []string) string {
 	return words[max(0, i)]
 }
 
-// holdNotes lets the end of a short job come before the notes about files that are not uploaded. So a failure does not
-// name a path twice, and no note is about a file that the job writes.
-// The caller must call the returned function.
-func (r *scriptRun) holdNotes() (release func()) {
-	const shortJob = 30 * time.Second
-	if r.asked.Sweep != "" || r.detach || r.python != nil {
-		return func() {}
-	}
-	r.news.Hold()
-	timer := time.AfterFunc(shortJob, func() { r.news.Release() })
-	return func() {
-		timer.Stop()
-		if r.script != nil && r.script.Origin.Step != nil {
-			r.news.Drop(r.script.Origin.HasDeliveredAt)
-		}
-		r.news.Release()
-	}
-}
-
 func (r *scriptRun) warnOfLacking(in *history.Inputs) {
 	paths := in.Additions()
 	if len(paths) == 0 {
 		return
 	}
-	r.news.Release(paths...)
 	r.insist(`Warning: the job does not get these files, which an earlier run has read: %s. If they are no longer `+
 		`needed, run "consort status --ignore %s" afterwards. Otherwise add %s%s`,
 		project.Some(slices.Sorted(maps.Keys(in.Lacking))), shellword.Quote(paths[0]), withOptions(paths), orInFile(paths))
@@ -128,7 +107,6 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 	log := string(pathsOfJob(origin).Replace([]byte(r.logTail.String() + "\n" + job.Error.Message)))
 	git, isGitLeftOut := gitOf(origin)
 
-	isSilent := r.logTail.String() == "" && r.asked.Sweep == ""
 	lacking := joblog.Lacking(log, dir, origin.Sent, origin.HasDelivered)
 	deleted := slices.DeleteFunc(joblog.Complaints(log, dir), func(p string) bool { return !origin.IsDeletedOutput(p) })
 	switch {
@@ -137,22 +115,12 @@ func (r *scriptRun) explainFailure(job *userapi.Job, origin *receive.Origin) {
 		r.insist("The job did not get %s, which an earlier job wrote and which was deleted since. That job ran: %s",
 			deleted[0], made.Step.Line())
 	case lacking != nil:
-		r.news.Release(lacking...)
 		r.insist("The job did not get %s. Add %s%s", project.Some(lacking), withOptions(lacking), orInFile(lacking))
 	case isGitLeftOut && joblog.LacksGit(log):
 		r.insist("The job did not get the git repository. Add %s, which uploads its whole history.", withOptions([]string{git}))
 	case r.script == nil, slices.ContainsFunc(job.Warnings(), isAdviceOnModule):
 	case joblog.LacksSoftware(log):
 		r.script.AdviseOnList(joblog.LacksProgram(log))
-	case lastAttempt(job).ExitCode != nil && (isSilent || joblog.LacksFile(log)):
-		others := joblog.Suspects(log, dir, r.script.Addable())
-		if isGitLeftOut && isSilent && len(others) > 0 {
-			others = append(others, git)
-		}
-		if len(others) > 0 {
-			r.news.Release(others...)
-			r.insist("If the job has lacked one of these paths, add it with --with: %s", project.Some(others))
-		}
 	}
 }
 

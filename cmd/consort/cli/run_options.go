@@ -14,7 +14,7 @@ import (
 )
 
 // optionNames are the keys of consort.toml, in the order of --dry-run.
-var optionNames = strings.Fields("with without packages cores memory duration gpus nodes tasks scratch site")
+var optionNames = strings.Fields("with without no-ignored packages cores memory duration gpus nodes tasks scratch site")
 
 // applyProjectOptions sets the flags that consort.toml has and the command has not.
 func (r *scriptRun) applyProjectOptions() error {
@@ -44,7 +44,8 @@ func (r *scriptRun) applyProjectOptions() error {
 		}
 	}
 	if file.Absent != nil && !r.overrides("with") {
-		r.news.Progressf("Warning: %s asks to upload paths that do not exist: %s", file.Path, project.Some(file.Absent))
+		return fmt.Errorf("%s: run.with: these paths do not exist: %s; create them, or take them out of the list",
+			file.Path, project.Some(file.Absent))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
+	"consort/cmd/consort/cli/selection"
 	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/packages/solve"
@@ -21,8 +22,8 @@ import (
 	"consort/shared/userapi"
 )
 
-// The user is asked before more than this is sent.
-const largeBytes, largeCount = 100e6, 5000
+// errFilesVanished means that the command begins again, because files have left the project during the upload.
+var errFilesVanished = errors.New("files were removed during the upload")
 
 // noticedBytes is the size of an upload that takes long enough to be announced.
 const noticedBytes = 10e6
@@ -65,10 +66,9 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
 	}
 	r.holder = cmp.Or(r.holder, userapi.FolderPrefix+filelist.Hash([]byte(r.job.Key + b.Digest))[:16])
 	if err := r.sendFolder(ctx); err != nil || r.flags.dryRun {
-		return r.fitRefusal(ctx, err)
+		return err
 	}
 
-	withoutSecrets := r.job.Fields
 	if r.job.Definition, err = r.Store(ctx, r.project); err == nil {
 		err = r.Sign(ctx, r.job.Definition, b.Digest, requests)
 	}
@@ -81,10 +81,6 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
 	}
 	if err == nil {
 		err = r.submitWithShell(ctx, submit)
-	}
-	if err = r.fitRefusal(ctx, err); errors.Is(err, errScriptChanged) {
-		r.job.Fields = withoutSecrets // they are signed for this digest
-		return err
 	}
 	if r.hasSent && err == nil {
 		r.c.ReleaseFiles(ctx, r.holder)
@@ -116,9 +112,6 @@ func (r *scriptRun) sendFolder(ctx context.Context) error {
 			missing, files = append(missing, userapi.SweepFile{SHA256: e.SHA256, Size: e.Size}), append(files, e)
 		}
 	}
-	if err := r.fitUpload(files); err != nil {
-		return err
-	}
 	if err := r.announce(ctx, files, len(all)); err != nil || r.flags.dryRun || len(files) == 0 {
 		return err
 	}
@@ -139,18 +132,20 @@ func (r *scriptRun) explainUpload(ctx context.Context, err error, files filelist
 	if errors.Is(err, fs.ErrNotExist) {
 		hasVanished, needed := r.script.LeaveOutVanished()
 		if hasVanished {
-			r.yes = true // the user has agreed to more
-			return errScriptChanged
+			return errFilesVanished
 		}
 		err = cmp.Or(needed, err)
 	} else if changed := r.script.CheckUnchanged(files); changed != nil && ctx.Err() == nil && !userapi.IsTemporary(err) {
-		if again := r.fitChanges(); again != nil {
-			return again
-		}
 		err = fmt.Errorf("%w (%w)", changed, err)
 	}
-	return &advice{err, "Repeat the command within a day to resume the upload. To delete the partial upload: " +
-		"consort upload rm " + r.holder}
+	if problem, isRefused := errors.AsType[*userapi.Problem](err); isRefused && problem.Code == "over-limit" {
+		return &advice{err, strings.TrimSpace(r.script.AdviceOnSize(files) + "\n" + r.freeUpload())}
+	}
+	return &advice{err, "Repeat the command within a day to resume the upload. " + r.freeUpload()}
+}
+
+func (r *scriptRun) freeUpload() string {
+	return "To delete the partial upload: consort upload rm " + r.holder
 }
 
 // announce says which of all files are sent, the largest first, and asks if that is much.
@@ -169,8 +164,10 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 	}
 	what := fmt.Sprintf("%d of %s, %s: %s", len(files), countFiles(int64(all)), bytesText(files.Size()), project.Some(paths))
 	doubt := r.script.Doubt
-	if files.Size() > largeBytes || len(files) > largeCount {
+	help := "Leave files out with --without PATTERN."
+	if (selection.Amount{Bytes: files.Size(), Files: len(files)}).IsLarge() && !r.acceptsLarge {
 		doubt = cmp.Or(doubt, "uploads over 100 MB or 5,000 files need confirmation")
+		help = r.script.AdviceOnSize(files)
 	}
 	isFirst := len(r.record.Steps()) == 0
 	switch {
@@ -180,9 +177,11 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 		if files.Size() > noticedBytes || isFirst {
 			r.notify("Uploading %s", what)
 		}
-	case !r.canAsk() || !r.agrees(ctx, "This command would upload "+what+"; "+doubt+". Continue?"):
+	case r.canAsk() && r.agrees(ctx, "This command would upload "+what+"; "+doubt+". Continue?"):
+		r.acceptsLarge = true
+	default:
 		return &advice{fmt.Errorf("this command would upload %s; %s", what, doubt),
-			"Nothing was uploaded. Leave files out with --without PATTERN, or confirm with --yes."}
+			strings.TrimSpace("Nothing was uploaded. Confirm with --yes. " + help)}
 	}
 	return nil
 }

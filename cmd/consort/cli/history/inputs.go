@@ -36,7 +36,8 @@ type Inputs struct {
 	// Lacking has the files that the previous run has read, and that this run has not received, each with the value of
 	// --with that adds it. The paths have slashes, and are relative to Step.Dir.
 	Lacking map[string]string `json:"lacking,omitempty"`
-	// Mentioned has the paths that the script seems to use, and that the run has not received. They are written likewise.
+	// Mentioned has the paths that the script seems to use, and that the run has not received. Only stored
+	// records have them.
 	Mentioned []string `json:"mentioned,omitempty"`
 
 	// Checked has what a run of make has received of the inputs and outputs of the command's earlier runs.

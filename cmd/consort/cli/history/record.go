@@ -46,7 +46,7 @@ func (r *Record) Add(s *Step) { r.add(s, s.Outputs) }
 
 // add can leave out some of the step's outputs.
 func (r *Record) add(s *Step, outputs map[string]Output) {
-	if s.Kind == InPlace || s.Kind == olderProducts {
+	if s.Kind == InPlace || s.Kind == olderProducts || s.Kind == decisions {
 		return
 	}
 	r.steps[s.Name] = s

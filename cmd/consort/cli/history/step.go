@@ -29,7 +29,8 @@ const (
 	Older    Kind = "older"   // from a stored record that has only the outputs
 	InPlace  Kind = "inPlace" // a job that runs in place, which has only its Submission
 
-	olderProducts Kind = "produced" // see released.go
+	olderProducts Kind = "produced"  // see released.go
+	decisions     Kind = "decisions" // a project has one such step, with nothing but its Decisions
 )
 
 // Step is a job of "consort run", one version of its sweep, or a download of results.
@@ -77,6 +78,8 @@ type Step struct {
 	Submission *Submission       `json:"-"`                 // likewise; nil if the job cannot be attached any more
 	// Produced has what the step adds to Record.Produced. Its files are the Outputs with a Grant.
 	Produced Produced `json:"produced,omitzero"`
+
+	Decisions Decisions `json:"decisions,omitzero"`
 
 	file, original string // see head
 	damage         error  // of its body

@@ -1,14 +1,11 @@
 package joblog
 
 import (
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/bmatcuk/doublestar/v4"
 
 	"consort/cmd/consort/cli/project"
 	"consort/shared/lazyregexp"
@@ -52,9 +49,6 @@ func LacksProgram(log string) bool {
 	return missesProgram.MatchString(log) && !missesPackage.MatchString(log)
 }
 
-// LacksFile reports whether a log seems to complain of a file.
-func LacksFile(log string) bool { return missesFile.MatchString(log) }
-
 // LacksGit reports whether a log complains that the job is in no git repository.
 func LacksGit(log string) bool { return missesGit.MatchString(log) }
 
@@ -92,26 +86,6 @@ func Lacking(log string, dir project.Dir, sent map[string]string, isOutput func(
 	}
 	slices.Sort(lacking)
 	return slices.Compact(lacking)
-}
-
-var fileName = lazyregexp.New(`\w\w\.[a-z][a-z\d]{0,4}$`)
-
-// Suspects returns those of the left-out paths that can explain a failure. If the log names files that do not exist
-// here either, only a path with a file of such a name can.
-func Suspects(log string, dir project.Dir, leftOut []string) []string {
-	absent := slices.DeleteFunc(Complaints(log, dir), func(p string) bool {
-		return !fileName.MatchString(p) || project.IsCode(p, false) || dir.Exists(p)
-	})
-	if len(absent) == 0 {
-		return leftOut
-	}
-	return slices.DeleteFunc(slices.Clone(leftOut), func(p string) bool {
-		return !slices.ContainsFunc(absent, func(file string) bool {
-			name := path.Base(file)
-			below, _ := doublestar.Glob(os.DirFS(dir.Local(p)), "**/"+name, doublestar.WithNoFollow()) // p can be a file
-			return path.Base(p) == name || len(below) > 0
-		})
-	})
 }
 
 // Complaints returns the words that can be relative paths or patterns, from the lines that complain of a file.

@@ -29,12 +29,10 @@ const (
 type memory struct {
 	file   string
 	script string
-	place  string // of the working directory in the project
 	before stored // when the command began
 
-	mentioned map[string]string // paths, with the version of the script
-	holding   map[string]bool   // the facts of this command
-	heard     map[string]bool   // those that it has printed
+	holding map[string]bool // the facts of this command
+	heard   map[string]bool // those that it has printed
 }
 
 // stored is the file of one project.
@@ -59,9 +57,9 @@ func (r *Reporter) Remember(stateDir string, dir project.Dir, script string) {
 	}
 	top := dir.Local(project.Up(dir.Levels))
 	m := &r.memory
-	m.place = project.Dir{Here: top}.Shown(dir.Here)
+	place := project.Dir{Here: top}.Shown(dir.Here)
 	m.file = filepath.Join(stateDir, memoryDir, shortHash(cmp.Or(filestamp.Identity(top), top)))
-	m.script = shortHash(path.Join(m.place, script))
+	m.script = shortHash(path.Join(place, script))
 	m.before = m.read()
 }
 
@@ -82,35 +80,13 @@ func (s stored) entries() int {
 	return n
 }
 
-// key identifies what a topic says about one item, from whichever directory of the project.
-func (m *memory) key(topic Topic, item string) string {
-	if !topic.IsOfUpload {
-		return shortHash(strings.ReplaceAll(topic.Text+"\n"+item, "../", ""))
-	}
-	p := path.Join(m.place, item)
-	if path.Ext(p) != "" && !filelist.IsHidden(p) {
-		p = path.Dir(p) + "/*" + path.Ext(p)
-	}
-	return shortHash(p)
-}
-
-// meet reports whether a fact is new.
-func (m *memory) meet(topic Topic, item string, isHeard bool) bool {
-	key := m.key(topic, item)
-	isNew := m.meetKey(key, topic, m.knowsDirectory(topic, item), isHeard)
-	if version, isMentioned := m.mentioned[item]; topic.IsOfUpload && isMentioned {
-		isNew = m.meetKey(shortHash(m.script+version+key), topic, false, isHeard) || isNew
-	}
-	return isNew
-}
-
-// meetKey counts a known fact as new if it did not hold for the last run of the script, as when the user forgets the
-// --with of that run.
-func (m *memory) meetKey(key string, topic Topic, isImplied, isHeard bool) (isNew bool) {
+// meet reports whether a fact is new. A known fact counts as new if it did not hold for the last run of the script.
+func (m *memory) meet(topic Topic, item string, isHeard bool) (isNew bool) {
+	key := shortHash(strings.ReplaceAll(topic.Text+"\n"+item, "../", "")) // the same from any directory
 	number, isTold := m.before.Told[key]
 	last := m.before.Scripts[m.script]
-	hasReturned := isTold && number < last.Known && !last.Holding[key] && topic.mayReturn()
-	isNew = hasReturned || !isTold && !isImplied
+	hasReturned := number < last.Known && !last.Holding[key] && !topic.IsAside
+	isNew = !isTold || hasReturned
 
 	if !isNew || isHeard {
 		m.holding[key] = true
@@ -119,15 +95,6 @@ func (m *memory) meetKey(key string, topic Topic, isImplied, isHeard bool) (isNe
 		m.heard[key] = true
 	}
 	return isNew
-}
-
-func (m *memory) knowsDirectory(topic Topic, item string) bool {
-	for dir := range project.WithFolders(path.Dir(item)) {
-		if _, isTold := m.before.Told[m.key(topic, dir)]; isTold && topic.IsOfUpload {
-			return true
-		}
-	}
-	return false
 }
 
 // Save stores what the user knows.

@@ -1,4 +1,4 @@
-// Package news decides which messages "consort run" prints. A fact about a project, such as "raw is not uploaded", is
+// Package news decides which messages "consort run" prints. A fact about a project, such as "links are followed", is
 // printed when it is new, after a failure, and with --dry-run. So a repeated command is quiet.
 package news
 
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"consort/cmd/consort/cli/project"
@@ -20,12 +19,6 @@ type Topic struct {
 	IsUrgent bool // a new fact is printed even with --quiet
 	IsDetail bool // nobody would act on the fact, so only --dry-run prints it
 	IsAside  bool // the fact is not repeated after a failure
-
-	// IsOfUpload marks the topics that say that the job does not get a path. Such a path is not new if one of these
-	// topics has had its directory, or a path with the same directory and extension.
-	IsOfUpload bool
-
-	IsHeld bool // Hold delays the topic, as it does those with IsOfUpload
 }
 
 // Urgent returns an urgent Topic.
@@ -36,9 +29,6 @@ func Detail(text string) Topic { return Topic{Text: text, IsDetail: true} }
 
 // Aside returns a Topic that cannot explain a failure.
 func Aside(text string) Topic { return Topic{Text: text, IsAside: true} }
-
-// mayReturn reports whether the user should hear again of a fact that holds again.
-func (t Topic) mayReturn() bool { return !t.IsAside || t.IsOfUpload }
 
 func (t Topic) line(items []string) string {
 	if len(items) == 0 {
@@ -68,14 +58,11 @@ type Reporter struct {
 	memory  memory
 	printed map[string]bool // lines
 	omitted []string        // the lines for AfterFailure
-
-	isHolding bool
-	held      Notes // see Hold
 }
 
 // New returns a Reporter that passes its lines to a function.
 func New(print func(line string)) *Reporter {
-	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{holding: map[string]bool{}, heard: map[string]bool{}, mentioned: map[string]string{}}}
+	return &Reporter{print: print, printed: map[string]bool{}, memory: memory{holding: map[string]bool{}, heard: map[string]bool{}}}
 }
 
 // Progressf says what the command is doing now. --quiet hides it.
@@ -120,62 +107,12 @@ func (r *Reporter) Say(topic Topic, items ...string) {
 	}
 
 	fresh, isNew := r.sift(topic, items, isHeard)
-	switch {
-	case !isNew || !isHeard:
-	case r.isHolding && (topic.IsOfUpload || topic.IsHeld) && fresh != nil:
-		r.held[topic] = append(r.held[topic], fresh...)
-	default:
+	if isNew && isHeard {
 		r.printOnce(topic.line(fresh))
 	}
 	if !topic.IsAside {
 		r.omitted = append(r.omitted, topic.line(items))
 	}
-}
-
-// Hold delays the topics with IsOfUpload or IsHeld until Release.
-func (r *Reporter) Hold() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.isHolding = true
-	r.held = Notes{}
-}
-
-// Drop removes paths from the delayed topics. These paths are still new to later commands.
-func (r *Reporter) Drop(isNeedless func(p string) bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for topic, items := range r.held {
-		for _, p := range items {
-			if isNeedless(p) {
-				delete(r.memory.heard, r.memory.key(topic, p))
-			}
-		}
-		r.held[topic] = slices.DeleteFunc(items, isNeedless)
-	}
-}
-
-// Release prints the delayed topics, without the paths that the caller's next message names.
-func (r *Reporter) Release(named ...string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	isNamed := func(item string) bool {
-		return slices.ContainsFunc(named, func(p string) bool { return strings.HasPrefix(item+"/", p+"/") })
-	}
-	for _, topic := range r.held.topics() {
-		if items := slices.DeleteFunc(r.held[topic], isNamed); len(items) > 0 {
-			r.printOnce(topic.line(items))
-		}
-	}
-	r.isHolding = false
-	r.held = nil
-}
-
-// NoteMention says that the script names a path. If a topic IsOfUpload, that path is new once for each version of
-// each such script.
-func (r *Reporter) NoteMention(p, version string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.memory.mentioned[p] = version
 }
 
 // sift returns the new items. If the user hears of them, later commands know them.

@@ -16,7 +16,7 @@ func TestOnlyNewsIsPrinted(t *testing.T) {
 	if err := os.Mkdir(top, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	ignored := Topic{Text: "ignored", IsOfUpload: true}
+	ignored := Topic{Text: "ignored"}
 	check := func(what, command, want string, run func(r *Reporter)) {
 		t.Helper()
 		var lines []string
@@ -41,13 +41,10 @@ func TestOnlyNewsIsPrinted(t *testing.T) {
 	check("another command", "plot", "", usual)
 	check("dry run", "fit", "ignored: raw, 1.log|aside|detail|urgent", func(r *Reporter) { r.IsDryRun = true; usual(r) })
 	check("failure", "fit", "ignored: raw, 1.log|urgent", func(r *Reporter) { usual(r); r.AfterFailure() })
-	check("new items", "plot", "ignored: cal", func(r *Reporter) { r.Say(ignored, "raw", "raw/x", "1.log", "2.log", "cal") })
-	mentions := func(r *Reporter) { r.NoteMention("raw", "1"); usual(r) }
-	check("a script names the path", "sum", "ignored: raw", mentions)
-	check("that script again", "sum", "", mentions)
+	check("new items", "plot", "ignored: cal", func(r *Reporter) { r.Say(ignored, "raw", "1.log", "cal") })
 	check("from a subdirectory", "", "", func(r *Reporter) {
 		r.Remember(state, project.Dir{Here: filepath.Join(top, "src"), Levels: 1}, "model")
-		r.Say(Topic{Text: "untracked", IsOfUpload: true}, "../raw")
+		r.Say(ignored, "../raw")
 	})
 	check("always", "fit", "stale|working", func(r *Reporter) { usual(r); r.Insistf("stale"); r.Progressf("working") })
 

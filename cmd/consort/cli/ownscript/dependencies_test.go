@@ -264,11 +264,3 @@ func TestHeaderLeavesNoListUnused(t *testing.T) {
 		t.Errorf("got %q, want the header as the list, and no unused file", got)
 	}
 }
-
-func TestListInUseIsNotAddable(t *testing.T) {
-	s, _ := readWithLists(t, Command{}, "environment.yml", "notes.txt=x")
-	s.dependencies.used = s.dependencies.chosen
-	if got := strings.Join(s.Addable(), " "); got != "../notes.txt" {
-		t.Errorf("got %q, want only ../notes.txt", got)
-	}
-}

@@ -76,7 +76,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 			name: "modules in PYTHONPATH", command: Command{Words: []string{"a.py"}, Env: []string{"PYTHONPATH=../lib"}},
 			files: `git init -q ..; echo import new, keys, far >a.py; mkdir ../lib; cd ../lib
 				echo keys.py >.gitignore; touch new.py keys.py ~/far.py; ln -s ~/far.py .`,
-			sent: "../lib/, ../lib/new.py, a.py", note: "../lib/far.py, ../lib/keys.py", lacksData: true,
+			sent: "../lib/, ../lib/far.py, ../lib/new.py, a.py", note: "--with: ../lib/keys.py", lacksData: true,
 		},
 		{
 			name: "only named in a shell's text", command: Command{OnlyNamed: true, Words: []string{"sh", "-c", "python s/a.py <in >o/1; echo 2 * s"}},
@@ -85,7 +85,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		},
 		{
 			name: "trial of the same program", files: ignoresOut, produced: byPath{"out/a": "1"}, command: Command{Results: "b"},
-			sent: "out/", note: "has produced it; if the job needs it, add it with --with: out/a", lacksData: true,
+			sent: "out/", note: "has produced it: out/a", lacksData: true,
 		},
 		{
 			name: "module that a nested repository ignores", command: Command{Words: []string{"a.py"}, Env: []string{"PYTHONPATH=sub"}},

@@ -10,7 +10,6 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
 	"consort/shared/config"
 	"consort/shared/definition"
@@ -74,6 +73,9 @@ func (s *Script) pass(p string, why selection.Reason) {
 // readWith names the working directory and the paths of --with.
 func (s *Script) readWith(ctx context.Context) error {
 	if !s.OnlyNamed {
+		if s.unfitPlace != nil {
+			return s.unfitPlace
+		}
 		s.names = append(s.names, selection.WorkingDir)
 	}
 	for _, typed := range s.With {
@@ -114,7 +116,7 @@ func (s *Script) selectFiles(ctx context.Context) error {
 		request.Code = s.ownCode()
 	}
 
-	list, err := selection.Select(ctx, request)
+	list, err := s.selectWithDecisions(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -138,27 +140,6 @@ func (s *Script) drop(why selection.Reason, paths []string) error {
 	return s.use(s.files.Drop(why, paths))
 }
 
-// dropGroups is drop for extras, and returns their groups.
-func (s *Script) dropGroups(why selection.Reason, extras []string) ([]string, error) {
-	return selection.Groups(extras), s.drop(why, extras)
-}
-
-// Trim leaves out the largest groups of extras until the missing files are within a limit, and returns these groups.
-func (s *Script) Trim(missing filelist.List, most selection.Amount) ([]string, error) {
-	return s.dropGroups(selection.TooLarge, s.files.Excess(missing, most))
-}
-
-// LeaveOutExtras removes all extras, and returns their groups.
-func (s *Script) LeaveOutExtras() ([]string, error) {
-	return s.dropGroups(selection.Refused, s.files.Extras(func(string, selection.File) bool { return true }))
-}
-
-// LeaveOutChanged removes the extras that were written after they were read, and returns them.
-func (s *Script) LeaveOutChanged() ([]string, error) {
-	changed := s.files.Extras(func(p string, f selection.File) bool { return f.SHA256 != "" && s.files.CheckUnchanged(p) != nil })
-	return changed, s.drop(selection.Changing, changed)
-}
-
 // LeaveOutVanished removes the files that do not exist any more, and reports whether there were any. It fails if the
 // script needs one of them.
 func (s *Script) LeaveOutVanished() (bool, error) {
@@ -171,7 +152,6 @@ func (s *Script) LeaveOutVanished() (bool, error) {
 	if vanished == nil {
 		return false, nil
 	}
-	s.Notef("%s: %s", selection.Vanished.Message(), project.Some(vanished))
 	err := s.drop(selection.Vanished, vanished)
 	return err == nil, err
 }
@@ -184,4 +164,13 @@ func (s *Script) CheckUnchanged(files filelist.List) error {
 		}
 	}
 	return nil
+}
+
+// AdviceOnSize says how to leave out the largest directories with some files of Contents.
+func (s *Script) AdviceOnSize(files filelist.List) string {
+	var paths []string
+	for _, e := range files {
+		paths = append(paths, e.Path)
+	}
+	return s.files.AdviceOnSize(paths)
 }

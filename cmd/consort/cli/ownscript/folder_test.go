@@ -60,6 +60,7 @@ func (p *testProject) read(c Command) (*Script, error) {
 	c.Resources = map[string]string{}
 	c.Reporter = news.New(func(line string) { p.notes += line + "\n" })
 	c.IsDryRun = true
+	c.Ignored.LeavesOthers = true
 	return Read(p.Context(), c)
 }
 

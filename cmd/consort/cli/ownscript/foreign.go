@@ -65,7 +65,7 @@ func (s *Script) leaveOutProducts(paths []string) error {
 	const text = "Not uploaded, so that the job builds them again for Linux; if it cannot, add them with --with"
 	notes := news.Notes{}
 	for _, p := range paths {
-		notes.Add(news.Topic{Text: text, IsDetail: s.isFar(p)}, p)
+		notes.Add(news.Topic{Text: text, IsDetail: s.files.File(p).Reason.IsExtra()}, p)
 	}
 	s.SayAll(notes)
 	return s.drop(selection.Unneeded, paths)

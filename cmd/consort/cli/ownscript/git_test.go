@@ -7,22 +7,12 @@ import (
 
 func TestPointersOfGitLFS(t *testing.T) {
 	const files = `printf 'version https://git-lfs.github.com/spec/v1\noid sha256:%064d\nsize 2880\n' 7 >image.fits
-		(cat image.fits; echo is one) >notes.txt; echo 'cat image.fits' >show.sh`
-	for _, c := range []struct {
-		command Command
-		want    string
-	}{
-		{Command{Words: []string{"cat", "image.fits"}}, "Warning: these files are only Git LFS pointers"},
-		{Command{Words: []string{"show.sh"}}, "Warning: these files are only Git LFS pointers"},
-		{Command{}, "if the job needs their data"},
-		{Command{Without: []string{"image.fits"}}, ""},
-	} {
-		p := newProject(t, files)
-		p.mustRead(c.command)
-		if !strings.Contains(p.notes, c.want) || strings.Contains(p.notes, "LFS") != (c.want != "") {
-			t.Errorf("%q without %q: got the notes %q, want %q", c.command.Words, c.command.Without, p.notes, c.want)
-		}
+		(cat image.fits; echo is one) >notes.txt`
+	p := newProject(t, "git init -q ..; cd ..; "+files)
+	if _, err := p.read(Command{}); err == nil || !strings.Contains(err.Error(), "pointers: ../image.fits. ") {
+		t.Errorf("got the error %v, want one that names only ../image.fits", err)
 	}
+	p.mustRead(Command{Without: []string{"image.fits"}})
 }
 
 func TestRepositoryOfAnotherAccount(t *testing.T) {

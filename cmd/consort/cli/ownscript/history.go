@@ -12,7 +12,6 @@ import (
 // Inputs returns all that the jobs may read. Call it after Sources. more has further files on which the command depends.
 func (s *Script) Inputs(ctx context.Context, more ...string) *history.Inputs {
 	in := &history.Inputs{Files: s.received, Present: map[string]history.List{}, IsWhole: true}
-	in.Mentioned = slices.Sorted(slices.Values(s.mentioned))
 	for _, stored := range s.Folder.Index(s.Origin.Directory) {
 		in.Index = append(in.Index, s.local(script.ResultPath(s.Origin.Directory, stored)))
 	}

@@ -200,7 +200,7 @@ func (s *Script) hasSources(dir string) bool {
 type undecidedFiles []string
 
 func (paths undecidedFiles) Error() string {
-	return fmt.Sprintf("your package would be built without these files, because git ignores them or does not track "+
+	return fmt.Sprintf("your package would be built without these files, because git ignores "+
 		"them: %s\nAdd each one with --with PATH, or build the package without it with --without PATH.", project.Some(paths))
 }
 

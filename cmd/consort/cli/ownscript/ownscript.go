@@ -9,7 +9,7 @@
 //   - sources.go, commit.go: where the files come from; history.go: what is recorded about them
 //   - onlynamed.go: a step of a pipeline; modules.go: the code that it loads
 //   - program.go: how the script is started, and what is its code; definition.go: its definition
-//   - mentions.go: left-out paths that the script names
+//   - ignored.go: the decisions on files that git ignores
 //   - foreign.go: programs for other systems; lfs.go: Git LFS; language.go: scripts that need no Python
 //   - parts.go: the option --checkpoint; streams.go: its standard input and output
 //   - dependencies.go: which list it uses; lock.go: its lock; listreport.go: the messages; listpaths.go: lists are code
@@ -50,6 +50,7 @@ type Command struct {
 	Words                []string // the script and its arguments
 	With, Without, Fetch []string
 	ProjectWithout       []string // those of Without that come from consort.toml, and need not match a file
+	Ignored              Ignored
 	Software             []string
 	Packages             string // a file with their list, "current" or NoPackages; empty: it is looked for
 	Image                string // a SIF file, in place of packages
@@ -83,7 +84,7 @@ type Command struct {
 
 	StateDir     string // has the client's records; empty: none are kept
 	OnlyNamed    bool   // only the script, its modules and the named files are uploaded
-	IsConfirmed  bool   // the user agrees to a large upload
+	IsConfirmed  bool   // the user accepts Script.Doubt
 	IsRepeatable bool   // the same command again must find the same job, so it gets no newer products
 
 	// SkipsNotebooks is for a caller that may be a notebook, which Jupyter saves at any time. A kernel does not know its
@@ -147,14 +148,14 @@ type Script struct {
 	listedVariables map[string]string // set by the file with the dependencies
 	editablePaths   []string          // from which Python imports the project's own packages
 
+	unfitPlace error // why the job can get only named files
+
 	names    []selection.Name
 	rowFiles []string
 	isNamed  map[string]bool // the paths of both that are to be sent
 	selected *selection.List
 	files    *selection.List // that the job gets; a stored sweep can have fewer than are selected
 	notes    news.Notes
-
-	mentioned []string // see warnOfMentions
 
 	resolved map[string]string        // see withoutLinks
 	realDirs map[string]realDir       // see withoutLinks
@@ -194,7 +195,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	} else {
 		err = runSteps(ctx, s.checkOptions, s.findProgram, s.identifyMain, s.readWith, s.readArguments, s.readShellWords,
 			s.bindOptions, s.spool, s.bindJobScript, s.nameRowFiles, s.readCheckpoints, s.readStreams, s.chooseDirectory,
-			s.selectFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys, s.warnOfPointers)
+			s.selectFiles, s.reportOutdated, s.readSecrets, s.findDependencies, s.warnOfKeys, s.checkPointers)
 	}
 	if err != nil {
 		return nil, err
@@ -202,7 +203,7 @@ func Read(ctx context.Context, c Command) (*Script, error) {
 	if err := s.checkParts(); err != nil {
 		return nil, err
 	}
-	s.report(ctx)
+	s.report()
 	return s, nil
 }
 
@@ -237,35 +238,10 @@ func (s *Script) note(topic, p string) { s.notes.Add(news.Topic{Text: topic}, p)
 // detail is note for what only --dry-run shows.
 func (s *Script) detail(topic, p string) { s.notes.Add(news.Detail(topic), p) }
 
-// Addable returns the paths of the project that the job gets only with --with. The dependency list in use does its
-// work without being uploaded.
-func (s *Script) Addable() []string {
-	isUsedList := func(p string) bool { return p == s.dependencies.used.File }
-	return slices.DeleteFunc(s.files.Addable(s.Origin.IsDependencyList), isUsedList)
-}
-
-// filesForMessages also knows the local packages of the preferred dependency list.
-func (s *Script) filesForMessages(ctx context.Context) *selection.List {
-	files := s.files
-	d := &s.dependencies
-	if d.chosen.File == "" {
-		return files
-	}
-	for _, p := range d.project.References(d.chosen.File) {
-		if s.exists(p) && !s.isFile(p) {
-			files = files.ForMessages(ctx, s.local(s.relative(p)))
-		}
-	}
-	return files
-}
-
-func (s *Script) report(ctx context.Context) {
-	files := s.filesForMessages(ctx)
-	maps.Copy(s.notes, files.Notes(s.Origin.IsDependencyList))
-	s.warnOfMentions()
-	s.hushFarFiles()
+func (s *Script) report() {
+	maps.Copy(s.notes, s.files.Notes())
 	s.SayAll(s.notes)
-	for _, pattern := range files.IdlePatterns() {
+	for _, pattern := range s.files.IdlePatterns() {
 		if !slices.Contains(s.ProjectWithout, pattern) {
 			s.Notef("Warning: --without %s matches no file.", shellword.Quote(pattern))
 		}

@@ -159,8 +159,6 @@ func (s *Script) isMentioned(p string) bool {
 	return s.isNamed[p]
 }
 
-var pathAbove = lazyregexp.New(`["' =>]((?:\.\./)+[\w-][\w./-]*)`)
-
 // readSource chooses what the provenance keeps: the script, its modules, and the code that these name.
 func (s *Script) readSource() error {
 	clear(s.source)
@@ -185,12 +183,6 @@ func (s *Script) readSource() error {
 	for _, text := range s.source {
 		for _, typed := range sourcedIn(string(text)) {
 			s.Origin.AddCode(path.Clean(computedDir.ReplaceAllString(typed, "")))
-		}
-		for _, m := range pathAbove.FindAllSubmatch(text, -1) {
-			if p := path.Clean(string(m[1])); path.Dir(s.main) == "." && !s.files.Has(p) && !s.Origin.IsNamed(p) && s.exists(p) {
-				s.note("Warning: the script mentions these paths above the working directory, which are uploaded "+
-					"only with --with", p)
-			}
 		}
 	}
 	return nil
@@ -221,7 +213,7 @@ func (s *Script) checkPrograms() error {
 	for _, p := range s.files.Paths(func(_ string, f selection.File) bool { return f.Platform != "" }) {
 		switch platform := s.files.File(p).Platform; {
 		case !s.needsProgram(p), s.isAddedToBuild(p):
-			if platform != packages.X86 && !s.isFar(p) {
+			if platform != packages.X86 && (s.isMentioned(p) || !s.files.File(p).Reason.IsExtra()) {
 				s.note("Warning: these programs were built for "+platform, p)
 			}
 		case packages.Machines[platform] == "":

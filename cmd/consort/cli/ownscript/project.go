@@ -2,6 +2,7 @@ package ownscript
 
 import (
 	"context"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -25,11 +26,12 @@ func (s *Script) chooseDirectory(context.Context) error {
 // checkProject makes the working directory the project if a site could not create the directories above it.
 func (s *Script) checkProject(context.Context) error {
 	place := path.Join(s.Origin.LastNames(s.Origin.ProjectLevels + 1)...)
-	if s.Origin.ProjectLevels > 0 && !definition.ValidPlace(place) {
-		s.Notef("Warning: only the working directory is uploaded, because the path %q is too deep or has unusual "+
-			"characters.", place)
-		s.Origin.ProjectLevels = 0
+	if s.Origin.ProjectLevels == 0 || definition.ValidPlace(place) {
+		return nil
 	}
+	s.Origin.ProjectLevels = 0
+	s.unfitPlace = fmt.Errorf("the job cannot get the rest of the project, because the path %q is too deep or has "+
+		"control characters; start at the top of the project, or add --only-named", place)
 	return nil
 }
 

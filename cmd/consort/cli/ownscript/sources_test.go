@@ -17,13 +17,13 @@ func TestCommit(t *testing.T) {
 		"git init -q; touch a":             "none",
 		"git init -q ~; touch a;" + commit: "none",
 
-		clean + "touch -t 200101010000 a x.tmp .hidden ../untracked": "false",
-		clean + "echo c >a":            "true",
-		clean + "echo c >a; git add a": "true",
-		clean + "rm ../b":              "true",
-		clean + "touch new":            "true",
-		clean + "printf made >out":     "false",
-		clean + "printf edit >out":     "true",
+		clean + "touch -t 200101010000 a x.tmp .hidden": "false",
+		clean + "echo c >a":                             "true",
+		clean + "echo c >a; git add a":                  "true",
+		clean + "rm ../b":                               "true",
+		clean + "touch ../new":                          "true",
+		clean + "printf made >out":                      "false",
+		clean + "printf edit >out":                      "true",
 		clean + `echo '* filter=x' >../.git/info/attributes; git config filter.x.clean 'echo ran'
 			git config filter.x.required true; touch -t 200101010000 a`: "false",
 	} {

@@ -128,7 +128,7 @@ func (s *Script) mayKeepStored(p string, allCode func() []byte) bool {
 	if !s.IsEarlierOwn || s.source[p] != nil {
 		return false
 	}
-	if s.isWithheld(p) {
+	if s.isWithheld(p) || isLog(p) {
 		return true
 	}
 
@@ -149,4 +149,9 @@ func (s *Script) allCode() (text []byte) {
 		}
 	}
 	return text
+}
+
+// isLog reports whether a file is probably written by the commands that submit the sweep.
+func isLog(p string) bool {
+	return path.Dir(p) == "." && (project.Ending(p) == ".log" || p == "nohup.out")
 }

@@ -54,15 +54,66 @@ func ListWithoutRepository(ctx context.Context, dir string) ([]string, error) {
 }
 
 func listWithoutRepository(ctx context.Context, dir string, which ...string) ([]string, error) {
-	empty, err := os.MkdirTemp("", "consort-git-")
+	options, remove, err := emptyRepository(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(empty)
-	if err := exec.CommandContext(ctx, "git", "--git-dir", empty, "init", "--quiet", "--template=").Run(); err != nil {
-		return nil, err
+	defer remove()
+	return ListFiles(ctx, dir, options, which...)
+}
+
+// emptyRepository returns the options that make git treat its directory as a new repository.
+func emptyRepository(ctx context.Context) (options []string, remove func(), _ error) {
+	empty, err := os.MkdirTemp("", "consort-git-")
+	if err != nil {
+		return nil, nil, err
 	}
-	return ListFiles(ctx, dir, []string{"--git-dir", empty, "--work-tree", "."}, which...)
+	remove = func() { os.RemoveAll(empty) }
+	if err := exec.CommandContext(ctx, "git", "--git-dir", empty, "init", "--quiet", "--template=").Run(); err != nil {
+		remove()
+		return nil, nil, err
+	}
+	return []string{"--git-dir", empty, "--work-tree", "."}, remove, nil
+}
+
+// IgnoreRule is a pattern of git, with the absolute directory to which it applies.
+type IgnoreRule struct{ Dir, Pattern string }
+
+// IgnoreRules returns the rule for each of some paths from ListIgnored, or else from ListWithoutRepository.
+func IgnoreRules(ctx context.Context, dir string, hasRepository bool, paths []string) ([]IgnoreRule, error) {
+	top := RepositoryOf(dir)
+	var options []string
+	if !hasRepository {
+		empty, remove, err := emptyRepository(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer remove()
+		top, options = dir, empty
+	}
+
+	cmd := Git(ctx, dir, append(options, "check-ignore", "--no-index", "--verbose", "--non-matching", "-z", "--stdin")...)
+	cmd.Stdin = strings.NewReader("./" + strings.Join(paths, "\x00./") + "\x00") // a leading ":" would have a meaning
+	out, err := cmd.Output()
+	const perPath = 4 // the file of patterns, the line, the pattern and the path
+	fields := strings.Split(string(out), "\x00")
+	if len(fields) != perPath*len(paths)+1 {
+		return nil, cmp.Or(GitMessage(err), err, errors.New("its answer is incomplete"))
+	}
+
+	rules := make([]IgnoreRule, len(paths))
+	for i, p := range paths {
+		file, pattern := fields[perPath*i], fields[perPath*i+2]
+		switch {
+		case pattern == "": // git lists a directory whose files are all ignored
+			rules[i] = IgnoreRule{dir, p}
+		case filepath.IsLocal(file) && filepath.Base(file) == ".gitignore":
+			rules[i] = IgnoreRule{filepath.Join(top, filepath.Dir(file)), pattern}
+		default:
+			rules[i] = IgnoreRule{top, pattern}
+		}
+	}
+	return rules, nil
 }
 
 var escapePattern = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace

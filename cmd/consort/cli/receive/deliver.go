@@ -183,11 +183,6 @@ func (o *Origin) HasDelivered(p string) bool {
 	return isOutput
 }
 
-// HasDeliveredAt is HasDelivered for a path and all files below it.
-func (o *Origin) HasDeliveredAt(p string) bool {
-	return o.Step.HasOutputsAt(delivery.WithoutLinks(o.Local(p)))
-}
-
 // given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.
 // hasCompletedWith reports whether the job has completed, and has really received a file of Sent.
 func (o *Origin) given(d *delivery.Delivery, hasCompletedWith func(p string) bool) func(string) delivery.Given {

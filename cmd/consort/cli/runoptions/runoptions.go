@@ -31,17 +31,18 @@ type File struct {
 
 // table is [run].
 type table struct {
-	With     any              `toml:"with"`
-	Without  any              `toml:"without"`
-	Packages string           `toml:"packages"`
-	Cores    *int             `toml:"cores"`
-	Memory   *config.Size     `toml:"memory"`
-	Duration *config.Duration `toml:"duration"`
-	GPUs     *int             `toml:"gpus"`
-	Nodes    *int             `toml:"nodes"`
-	Tasks    *int             `toml:"tasks"`
-	Scratch  *config.Size     `toml:"scratch"`
-	Site     any              `toml:"site"`
+	With      any              `toml:"with"`
+	Without   any              `toml:"without"`
+	NoIgnored bool             `toml:"no_ignored"`
+	Packages  string           `toml:"packages"`
+	Cores     *int             `toml:"cores"`
+	Memory    *config.Size     `toml:"memory"`
+	Duration  *config.Duration `toml:"duration"`
+	GPUs      *int             `toml:"gpus"`
+	Nodes     *int             `toml:"nodes"`
+	Tasks     *int             `toml:"tasks"`
+	Scratch   *config.Size     `toml:"scratch"`
+	Site      any              `toml:"site"`
 }
 
 var beginsTable = lazyregexp.New(`(?im)^[^\w#]*\[\s*run\s*(\]|$)`)
@@ -57,6 +58,9 @@ func Read(dir project.Dir, without []string) (File, error) {
 	r := reader{dir: dir, top: project.Up(dir.Levels), file: &file, without: without, checked: map[string]bool{}}
 	r.addList("without", run.Without, r.pattern)
 	r.addList("with", run.With, r.pathToUpload)
+	if run.NoIgnored {
+		r.add("no-ignored", "true")
+	}
 	if run.Packages != "" {
 		r.addList("packages", run.Packages, r.dependencyList)
 	}

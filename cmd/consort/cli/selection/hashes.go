@@ -35,7 +35,7 @@ func (w *walk) hashFiles() error {
 		size += f.Info.Size()
 	}
 	if size > 1e9 {
-		w.News.Progressf("Reading %s to find out which files need uploading.", config.Size(size).Text())
+		w.News.Progressf("Reading %s to find out which files need uploading. %s", config.Size(size).Text(), w.AdviceOnSize(unknown))
 	}
 
 	contents := make([]hashindex.Content, len(unknown))
@@ -64,15 +64,17 @@ func (w *walk) hashFiles() error {
 	return nil
 }
 
-// hash returns no content if the job can do without a file that cannot be read.
+// hash returns no content for a file that is no longer in the project.
 func (w *walk) hash(ctx context.Context, p string) (hashindex.Content, error) {
 	f := w.sent[p]
 	content, err := w.Hashes.Hash(ctx, w.Local(p), f.Info)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.Reason.IsNamed():
 		err = ErrRemoved(p)
-	case errors.Is(err, fs.ErrNotExist), f.Reason.IsExtra():
+	case errors.Is(err, fs.ErrNotExist):
 		err = ctx.Err()
+	case errors.Is(err, fs.ErrPermission) && !f.Reason.IsNamed():
+		err = fmt.Errorf("%w; leave it out with --without", err)
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		err = ErrChanged(w.Local(p))
 	}

@@ -32,8 +32,8 @@ type List struct {
 	leftOut map[string]Reason
 	remarks news.Notes // about paths that are sent
 
-	skipped       map[string]Reason // paths that were left out, and below which there can be extras
-	emptyMetadata map[string]File   // ignored directories for which isPackageMetadata holds; stored sweeps can have them
+	skipped       map[string]bool // the ignored paths
+	emptyMetadata map[string]File // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }
 
 // Has reports whether a path is sent.
@@ -145,7 +145,7 @@ func (l *List) Entry(p string, f File) filelist.Entry {
 // MayBeExtra reports whether a path is an extra, or could have been one when an earlier command sent it.
 func (l *List) MayBeExtra(p string) bool {
 	for part := range project.WithFolders(p) {
-		if l.skipped[part] != 0 {
+		if l.skipped[part] {
 			return true
 		}
 	}

@@ -48,14 +48,11 @@ func (w *walk) addOwnPackages() error {
 	}
 	for _, p := range w.Modules {
 		dir, top := w.PackageOf(p)
-		switch {
-		case top == "" || p != dir+"/__init__.py":
-		case project.LevelsUp(dir) > 0:
-			w.skipped[dir] = Untracked // addExtras takes the tracked files
-		default:
-			if err := w.addByDefault(dir); err != nil {
-				return err
-			}
+		if top == "" || p != dir+"/__init__.py" {
+			continue
+		}
+		if err := w.addByDefault(dir); err != nil {
+			return err
 		}
 	}
 	return nil

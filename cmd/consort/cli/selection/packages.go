@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -16,7 +15,7 @@ import (
 	"consort/shared/lazyregexp"
 )
 
-// privateReasons keep a file also out of a package. Other reasons, such as the size, concern only the job's directory.
+// privateReasons keep a file also out of a package. Other reasons concern only the job's directory.
 // What git ignores is decided inside the package, because git may ignore all of it.
 var privateReasons = []Reason{Hidden, Secret, PrivateModule}
 
@@ -39,10 +38,6 @@ func (l *List) WithheldFromPackage(ctx context.Context, local string) (func(file
 
 	dir := l.Shown(local)
 	without := l.withoutInside(dir)
-	reasons := privateReasons
-	if slices.ContainsFunc(project.PackageManifests, func(name string) bool { return l.Has(l.Shown(filepath.Join(local, name))) }) {
-		reasons = append([]Reason{Untracked}, reasons...)
-	}
 
 	isSent, isOwn := l.filesAndParents(), own.filesAndParents()
 	return func(file string) bool {
@@ -56,7 +51,7 @@ func (l *List) WithheldFromPackage(ctx context.Context, local string) (func(file
 		}
 
 		for below := range project.WithFolders(inPackage) {
-			if p := l.Shown(own.Local(below)); slices.Contains(reasons, l.leftOut[p]) || l.Excludes(without, p) {
+			if p := l.Shown(own.Local(below)); slices.Contains(privateReasons, l.leftOut[p]) || l.Excludes(without, p) {
 				return true
 			}
 		}
@@ -94,43 +89,7 @@ func (l *List) addOuterPatterns(own *walk) {
 			inside = append(inside, below)
 		}
 	}
-	own.addIgnored(".", inside, err)
-}
-
-// ForMessages returns the list for Notes and IdlePatterns if a package is built from a directory. If that directory is
-// inside an ignored one, the selection has not seen its files.
-func (l *List) ForMessages(ctx context.Context, local string) *List {
-	dir := l.Shown(local)
-	next := l.clone()
-	isInIgnored := slices.ContainsFunc(project.PackageManifests, func(name string) bool {
-		return l.leftOut[path.Join(dir, name)] == Ignored // if --with names another file of the package
-	})
-	for above := range project.WithFolders(dir) {
-		if why := l.leftOut[above]; why == Ignored || why == ExceptPackages {
-			next.leftOut[above] = ExceptPackages
-			isInIgnored = true
-		}
-	}
-	if !isInIgnored {
-		return l
-	}
-	own, err := l.walkPackage(ctx, local)
-	if err != nil { // the build reports it
-		return l
-	}
-
-	without := l.withoutInside(dir)
-	for _, inPackage := range slices.AppendSeq(slices.Collect(maps.Keys(own.sent)), maps.Keys(own.skipped)) {
-		switch p := l.Shown(own.Local(inPackage)); {
-		case l.Excludes(without, p):
-			next.leftOut[p] = Excluded
-		case own.skipped[inPackage] == Ignored && !l.Has(p):
-			next.leftOut[p] = Ignored
-		case l.leftOut[p] == Ignored: // the package has it
-			delete(next.leftOut, p)
-		}
-	}
-	return next
+	own.noteIgnored(".", gitDir{}, inside, err)
 }
 
 // CodeMissingFromPackage returns the manifests, modules and data files that the build of the package in a directory does not see,

@@ -2,23 +2,29 @@ package selection
 
 import (
 	"io/fs"
+	"os"
+	"path"
 	"path/filepath"
+	"strings"
 
-	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 )
 
 // This file decides which outputs of earlier jobs are inputs of this one.
 
-// judgeOutput is judge for a file that git does not track.
-func (w *search) judgeOutput(resolved string, info fs.FileInfo) File {
+// judge gives an ignored file a reason if one of the user's jobs has produced it as it is.
+func (w *walk) judge(resolved string, info fs.FileInfo) File {
+	if database := delivery.DatabaseOf(resolved); delivery.IsLocalDatabase(database) { // a journal can have its newest rows
+		its, err := os.Stat(database)
+		if err == nil && !w.isKeptBack(database) && w.judge(database, its).Reason.IsSent() {
+			return File{Info: info, Reason: Companion}
+		}
+	}
+
 	made, isKnown := w.Produced.Files[resolved]
 	switch {
 	case !isKnown:
-		return File{}
-	case w.isKeptBack(made):
-		w.leave(w.Shown(resolved), KeptBack)
 		return File{}
 	case filepath.Base(resolved) == delivery.TableLock:
 		return File{Info: info, Reason: Companion}
@@ -34,10 +40,20 @@ func (w *search) judgeOutput(resolved string, info fs.FileInfo) File {
 	return File{}
 }
 
-// isKeptBack reports whether an output would make a variation resume from a trial run, or would keep a repeated command
-// from finding its job.
-func (w *search) isKeptBack(made history.ProducedFile) bool {
-	if w.IsVariation() && made.Main != "" && made.Main == w.Main {
+// isEarlierResult reports whether an absolute path without links is an output in the directory of a job's -d.
+func (w *walk) isEarlierResult(resolved string) bool {
+	_, isOutput := w.Produced.Files[resolved]
+	return isOutput && w.Sweep == "" && w.isInResults(w.Shown(resolved))
+}
+
+// isKeptBack reports whether an ignored output would make a variation resume from a trial run, or would keep a repeated
+// command from finding its job.
+func (w *walk) isKeptBack(resolved string) bool {
+	made, isOutput := w.Produced.Files[resolved]
+	if !isOutput {
+		return false
+	}
+	if w.isEarlierResult(resolved) || w.IsVariation() && made.Main != "" && made.Main == w.Main {
 		return true
 	}
 	if !w.IsRepeatable {
@@ -51,11 +67,11 @@ func (w *search) isKeptBack(made history.ProducedFile) bool {
 }
 
 // findSuppliers returns the other scripts that had outputs before a repeatable command first ran. They are earlier steps.
-func (w *walk) findSuppliers() map[string]bool {
+func (r *Request) findSuppliers() map[string]bool {
 	suppliers := map[string]bool{}
-	for _, made := range w.Produced.Files {
-		isOther := made.Main != "" && made.Main != w.Main
-		if isOther && made.Since.Before(w.Produced.FirstRuns[w.CommandID]) {
+	for _, made := range r.Produced.Files {
+		isOther := made.Main != "" && made.Main != r.Main
+		if isOther && made.Since.Before(r.Produced.FirstRuns[r.CommandID]) {
 			suppliers[made.Main] = true
 		}
 	}
@@ -83,4 +99,19 @@ func (l *List) TrialOutputs() map[string]bool {
 		}
 	}
 	return isOutput
+}
+
+// isUnwantedRow reports whether a directory is the row of an earlier sweep that the job gets only on request.
+//
+// A row that is named after a URL can have a key in its name, which would enter this job's record. And a sweep that does
+// not mention the earlier one would copy all its rows for each own row, and would count their removal as an edit.
+func (w *walk) isUnwantedRow(p string) bool {
+	const schemeEnd = "___" // "://" in the name of a row
+	if delivery.ReadRowFolder(w.Local(p)).Sweep == "" {
+		return false
+	}
+	if strings.Contains(path.Base(p), schemeEnd) {
+		return true
+	}
+	return w.Sweep != "" && !project.HasWord(w.Code, path.Base(path.Dir(p)))
 }

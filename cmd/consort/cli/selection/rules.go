@@ -2,9 +2,9 @@ package selection
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"slices"
 	"strings"
 
@@ -35,8 +35,6 @@ func (w *walk) whyLeftOut(p string, e fs.DirEntry, isNamed bool) Reason {
 	case p == ".", p == w.Image, filelist.IsDesktopFile(name), strings.HasPrefix(name, definition.ReservedDir),
 		slices.Contains(toolDirs, name), strings.HasPrefix(name, ".git"):
 		return Unneeded
-	case !project.IsAncestor(p) && filelist.CheckPath(p[3*project.LevelsUp(p):]) != nil:
-		return BadName
 	}
 
 	var ofSweep string
@@ -46,7 +44,7 @@ func (w *walk) whyLeftOut(p string, e fs.DirEntry, isNamed bool) Reason {
 	switch {
 	case ofSweep != "" && ofSweep == w.Sweep:
 		return OwnRows
-	case ofSweep != "" && !isNamed:
+	case ofSweep != "" && !isNamed && w.isUnwantedRow(p):
 		return OtherRows
 	case strings.HasPrefix(name, ".") && !filelist.IsMetadata(name):
 		return Hidden
@@ -57,18 +55,29 @@ func (w *walk) whyLeftOut(p string, e fs.DirEntry, isNamed bool) Reason {
 		return Notebook
 	case e.IsDir() && w.Exists(p+"/"+SnapshotMarker):
 		return Snapshots
-	case p == script.InputsDir:
-		return InputsDir
 	case e.IsDir() && project.IsEnvironment(w.Local(p)):
 		return Environment
-	case w.Local(p) == w.Results && (w.ignored[p] || w.Sweep == "" && !w.Has(p) && w.Glob(p+"/*.py") == nil):
-		return ResultsDir
-	case w.ignored[p] && (e.IsDir() || !w.Has(delivery.DatabaseOf(p))):
-		return Ignored
-	case w.Sweep != "" && (project.Ending(p) == ".log" || p == "nohup.out") && path.Dir(p) == ".":
-		return Log
 	}
 	return 0
+}
+
+// checkName refuses an entry of a directory that the job cannot get under its name.
+func checkName(p string, isNamed bool) error {
+	switch {
+	case !project.IsAncestor(p) && filelist.CheckPath(p[3*project.LevelsUp(p):]) != nil:
+		return fmt.Errorf("%q cannot be uploaded, because its name is not UTF-8, has control characters or is too "+
+			"long; rename it, or leave it out with --without", p)
+	case p == script.InputsDir && !isNamed:
+		return fmt.Errorf("%s cannot be uploaded, because a job gets the results of other jobs there; rename it, or "+
+			"leave it out with --without", p)
+	}
+	return nil
+}
+
+// isInResults reports whether a path is the directory of -d or is in it, unless the job runs there.
+func (r *Request) isInResults(p string) bool {
+	results := r.Shown(r.Results)
+	return !project.IsAncestor(results) && project.IsWithin(p, results)
 }
 
 // inspect judges the file to which an absolute path leads. above has the directories in which the path is.

@@ -2,14 +2,14 @@
 // each path and never changes. Paths are those of package project.
 //
 //   - reasons.go: the reasons and their messages; list.go: the List, and the lists that are derived from it
-//   - walk.go: the working directory and the named paths; rules.go: what is left out there and everywhere
-//   - search.go: the extras; produced.go: outputs of earlier jobs; trim.go: too many extras
+//   - walk.go: the project and the named paths; rules.go: what is left out everywhere
+//   - git.go: what git ignores; ignored.go: the user's decisions on that; search.go: the paths that stay out
+//   - produced.go: outputs of earlier jobs; largest.go: what makes a project large
 //   - modules.go: the code that a script loads; checkpoints.go: saved state; hashes.go: the content
 //   - packages.go: what the build of a Python package sees
 //
-// Extras are the files and directories that a job gets although they are neither ordinary files of the working
-// directory nor named: the rest of the project, and ignored files that earlier jobs have produced. Nobody has asked for
-// them, so they never cause a question or a refusal. They are left out instead, with a warning.
+// Extras are the paths that a job gets although they are neither named nor ordinary files of the working directory: the
+// rest of the project, and ignored files. A stored sweep can lack them.
 package selection
 
 import (
@@ -20,6 +20,7 @@ import (
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
+	"consort/shared/filelist"
 )
 
 // Request is what a command says about its files.
@@ -35,6 +36,11 @@ type Request struct {
 	OutputDirs []string // the job gets these directories even if they do not exist here
 	Without    []string // patterns
 
+	Decisions history.Decisions
+	Wanted    []string // those of their patterns that this command has asked for, and that must match
+	// Decide returns all decisions after the user has answered, or nil if the files stay out for now.
+	Decide func([]Undecided) (*history.Decisions, error)
+
 	Script      string // may be empty
 	Image       string // travels as a package
 	Stdout      string // the file that gets the job's standard output; the shell has emptied it
@@ -47,7 +53,7 @@ type Request struct {
 
 	OnlyNamed      bool // the rest of the project is not searched
 	SkipsNotebooks bool // notebooks are sent only by name
-	IsConfirmed    bool // the user agrees to a large upload
+	IsConfirmed    bool // the user accepts List.Doubt
 	IsRepeatable   bool // the same command again must find the same job, so it gets no newer outputs
 
 	Produced  history.Produced
@@ -73,30 +79,51 @@ type walk struct {
 	*List
 	ctx context.Context
 
-	visited map[string]bool // named paths
-	ignored map[string]bool // by git
-	links   []string        // among the sent paths
+	visited   map[string]bool        // named paths
+	ignored   map[string]ignoredPath // by the gitName of the absolute path
+	pending   []*skippedPath
+	undecided []Undecided
+	suppliers map[string]bool // see findSuppliers
+	links     []string        // among the sent paths
 }
 
 func newWalk(ctx context.Context, r Request) *walk {
 	list := &List{
 		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: news.Notes{},
-		skipped: map[string]Reason{}, emptyMetadata: map[string]File{},
+		skipped: map[string]bool{}, emptyMetadata: map[string]File{},
 	}
-	return &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]bool{}}
+	return &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]ignoredPath{}, suppliers: r.findSuppliers()}
 }
 
 // Select returns the files of a command.
 func Select(ctx context.Context, r Request) (*List, error) {
 	w := newWalk(ctx, r)
 	steps := []func() error{
-		w.addNames, w.addRows, w.addCheckpoints, w.addModules, w.addOutputDirs, w.addExtras, w.settleCheckpoints,
-		w.limitExtras, w.hashFiles,
+		w.addNames, w.addRows, w.addCheckpoints, w.addModules, w.addOutputDirs, w.addRestOfProject, w.addIgnored,
+		w.settleCheckpoints,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
 		}
+	}
+
+	if w.undecided != nil {
+		decisions, err := r.Decide(w.undecided)
+		if err != nil {
+			return nil, err
+		}
+		if decisions != nil {
+			r.Decisions = *decisions
+			return Select(ctx, r)
+		}
+	}
+
+	if len(w.sent) > filelist.MaxFiles && len(w.files()) > filelist.MaxFiles && w.Rows == nil {
+		return nil, w.errTooMany()
+	}
+	if err := w.hashFiles(); err != nil {
+		return nil, err
 	}
 	w.checkLinks()
 	return w.List, nil

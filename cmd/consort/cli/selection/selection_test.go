@@ -2,7 +2,6 @@ package selection
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"os/exec"
 	"slices"
@@ -30,7 +29,8 @@ func newProject(t *testing.T, commands string) Request {
 	}
 	shell(t, dir, commands)
 	dir.Levels = project.LevelsUp(dir.Shown(project.Of(dir.Here)))
-	return Request{Dir: dir, Results: dir.Here, Names: []Name{WorkingDir}, Hashes: hashindex.Open("", dir.Here), News: news.New(func(line string) { t.Log(line) })}
+	postpone := func([]Undecided) (*history.Decisions, error) { return nil, nil }
+	return Request{Decide: postpone, Dir: dir, Results: dir.Here, Names: []Name{WorkingDir}, Hashes: hashindex.Open("", dir.Here), News: news.New(func(line string) { t.Log(line) })}
 }
 
 func shell(t *testing.T, dir project.Dir, commands string) {
@@ -70,7 +70,7 @@ func sentPaths(list *List) string {
 func notesOf(list *List) (text string) {
 	r := news.New(func(line string) { text += line + "\n" })
 	r.IsDryRun = true
-	r.SayAll(list.Notes(func(string) bool { return false }))
+	r.SayAll(list.Notes())
 	return text
 }
 
@@ -91,7 +91,7 @@ func TestSelect(t *testing.T) {
 		why              reasons
 	}{
 		{name: "plain files", files: "mkdir d e; echo 1 | tee 'a b.txt' d/f; touch empty", sent: "a b.txt, d/, d/f, e/, empty"},
-		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden; if the job needs it, add it with --with: .env"},
+		{name: "hidden file", files: "touch a .env", sent: "a", note: "hidden: .env"},
 		{name: "hidden but named", files: "touch .env", names: []Name{{".env", With}}, sent: ".env", why: reasons{".env": With}},
 		{name: "caches", files: "mkdir __pycache__; touch a __pycache__/a.pyc .DS_Store", sent: "a"},
 		{name: "virtual environment", files: "mkdir v; touch a v/pyvenv.cfg", sent: "a", note: "virtual environment: v"},
@@ -99,19 +99,19 @@ func TestSelect(t *testing.T) {
 			name: "ignored by git", files: "git init -q; " + ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw",
 			why: reasons{"a": InWorkingDir, "raw": Parent, "raw/1": Ignored, "x.dat": Ignored},
 		},
-		{
-			name: "crates", sent: "a, f-reproduced/",
-			files: "mkdir f-reproduced; touch a f.crate.zip f-reproduced/f.aei; printf '*.zip\n*.aei' >.gitignore",
-		},
 		{name: "ignored without a repository", files: ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
 		{
 			name: "ignored but matched", files: ignored, names: []Name{{"x.dat", Matched}}, sent: "a, plots/, raw/, x.dat",
 			note: "an argument matches them: x.dat",
 		},
 		{name: "without", files: "mkdir d; touch a big.log d/b.log", without: "*.log", sent: "a, d/", why: reasons{"d/b.log": Excluded}},
-		{name: "directory of the results", files: "mkdir out; touch a out/b", results: "out", sent: "a", note: "saved there"},
 		{
-			name: "symbolic links", sent: "../common/, common/, common/a, link", note: "are followed",
+			name: "directory of the results", files: "mkdir -p out/d; touch a out/d/b", results: "out", produced: "out/d/b",
+			sent: "a", note: "for the results: out/d/b",
+		},
+		{name: "own file among the results", files: "mkdir out; touch out/b", results: "out", sent: "out/, out/b"},
+		{
+			name: "symbolic links", sent: "../common/, ../common/a, common/, common/a, link", note: "are followed",
 			files: `git init -q ..; echo 'secret*' >../.gitignore; mkdir ../common; touch ../common/{a,secret,.env}
 				ln -s ../common .; ln -s ../common/a link`,
 		},
@@ -122,22 +122,17 @@ func TestSelect(t *testing.T) {
 			why: reasons{"a": Named, "b": OfRow},
 		},
 
-		{name: "tracked", files: data, sent: "../data/, ../data/a", why: reasons{"../data": Place, "../data/a": Tracked}},
-		{name: "hidden above", files: inRepository("touch .env"), note: "hidden; if the job needs it, add it with --with: ../.env"},
-		{name: "hidden and untracked", files: "git init -q ..; touch ../.env"},
+		{name: "tracked", files: data, sent: "../data/, ../data/a", why: reasons{"../data": Elsewhere, "../data/a": Elsewhere}},
+		{name: "hidden above", files: inRepository("touch .env"), note: "hidden: ../.env"},
 		{
 			name: "untracked and ignored", files: data + "mkdir -p fig/png; touch data/b.big private",
-			sent: "../data/, ../data/a, ../fig/, ../fig/png/",
-			note: "not in git; if the job needs it, add it with --with: ../data/b.big, ../private",
+			sent: "../data/, ../data/a, ../fig/, ../fig/png/, ../private", note: "git ignores it: ../data/b.big",
 		},
 		{name: "without above", files: data, without: "../data", why: reasons{"../data/a": Excluded}},
 		{
-			name: "links above", files: inRepository("touch a ../private; ln -s a near; ln -s ../private far; ln -s . loop"),
-			sent: "../a, ../near", note: "../far",
+			name: "links above", files: inRepository("touch a ../outside; ln -s a near; ln -s ../outside far; ln -s . loop"),
+			sent: "../a, ../far, ../near", note: "a pipe or a device: ../loop",
 		},
-		{name: "link to a hidden file", files: inRepository("touch .env; ln -s .env a"), note: "--with: ../a"},
-		{name: "link to an archive", files: "git init -q ..; mkdir -p ~/far/x; ln -s ~/far ..", sent: "../far/", note: "--with: ../far"},
-		{name: "no journal", files: inRepository("touch lab") + "touch lab-journal", sent: "../lab", note: "../lab-journal"},
 		{name: "metadata of a package", files: inRepository("echo '*.egg-info' >.gitignore; mkdir {.,work}/p.egg-info")},
 		{name: "deleted but tracked", files: data + "rm data/a", sent: "../data/"},
 		{name: "ignored subdirectories", files: out + "mkdir -p a/b", sent: "out/, out/a/, out/a/b/"},
@@ -165,14 +160,7 @@ func TestSelect(t *testing.T) {
 			r.Rows = c.rows
 			r.Without = strings.Fields(c.without)
 			r.Results = r.Local(c.results)
-			r.Produced.Files = map[string]history.ProducedFile{}
-			for p := range strings.FieldsSeq(c.produced) {
-				text, err := os.ReadFile(r.Local(p))
-				if err != nil {
-					t.Fatal(err)
-				}
-				r.Produced.Files[r.Local(p)] = history.ProducedFile{SHA256: filelist.Hash(text), Size: int64(len(text)), Grant: history.Grant{Command: "earlier"}}
-			}
+			produce(t, &r, c.produced)
 			shell(t, r.Dir, c.then)
 			list := mustSelect(t, r)
 
@@ -191,6 +179,19 @@ func TestSelect(t *testing.T) {
 				t.Errorf("the patterns %q match nothing, want all to match", idle)
 			}
 		})
+	}
+}
+
+// produce makes some files the outputs of a job with the command "earlier".
+func produce(t *testing.T, r *Request, paths string) {
+	t.Helper()
+	r.Produced.Files = map[string]history.ProducedFile{}
+	for p := range strings.FieldsSeq(paths) {
+		text, err := os.ReadFile(r.Local(p))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Produced.Files[r.Local(p)] = history.ProducedFile{SHA256: filelist.Hash(text), Size: int64(len(text)), Grant: history.Grant{Command: "earlier"}}
 	}
 }
 
@@ -213,27 +214,38 @@ func TestLeftOutOfDatasets(t *testing.T) {
 }
 
 func TestEmptyDirectoriesAreLimited(t *testing.T) {
-	list := mustSelect(t, newProject(t, "git init -q ..; mkdir -p ../a/{1..1000} ../b/{1..100} ../figures/png"))
-	notes := notesOf(list)
-	if list.Len() > maxEmptyDirs+2*minEmptyDirs || !list.Has("../figures/png") || !strings.Contains(notes, "../a, ../b") {
-		t.Errorf("got %d directories and %q, want about %d with ../figures/png, and a warning", list.Len(), notes, maxEmptyDirs)
+	list := mustSelect(t, newProject(t, "git init -q ..; echo '/[abf]*' >../.gitignore; mkdir -p ../a/{1..1000} ../b/{1..100} ../figures/png"))
+	if list.Len() > maxEmptyDirs+2*minEmptyDirs || !list.Has("../figures/png") {
+		t.Errorf("got %d directories, want about %d with ../figures/png", list.Len(), maxEmptyDirs)
 	}
 }
 
-func TestLargestGroupIsLeftOut(t *testing.T) {
-	const files = "mkdir big small; seq 100 >big/1; seq 2 >big/2; seq 3 >big/read.py; seq 4 >small/1; seq 5 >work/a"
-	list := mustSelect(t, newProject(t, inRepository(files)))
-	var missing filelist.List
-	for p, f := range list.All() {
-		if !f.Info.IsDir() {
-			missing = append(missing, list.Entry(p, f))
+func TestAdviceOnSize(t *testing.T) {
+	list := mustSelect(t, newProject(t, inRepository(`mkdir -p data/raw small work/cube; touch small/1 data/note work/a.py
+		truncate -s 4M data/raw/{1,2}; truncate -s 2M work/cube/1; truncate -s 1M one.fits`)))
+	got := list.AdviceOnSize(list.files())
+	for _, want := range []string{
+		"../data/raw (2 files, 8 MiB), cube (2 MiB)", "--without ../data/raw --without ./cube --without ../one.fits",
+		"../consort.toml", `without = ["data/raw", "work/cube", "./one.fits"]`,
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got the advice %q, want it to have %q", got, want)
 		}
 	}
+}
 
-	for limit, want := range map[int64]string{1000: "", 100: "../big/1 ../big/2", 5: ""} {
-		if got := strings.Join(list.Excess(missing, Amount{Bytes: limit, Files: 100}), " "); got != want {
-			t.Errorf("with a limit of %d bytes, left out %q, want %q", limit, got, want)
+func TestFilesThatCannotBeSentAreRefused(t *testing.T) {
+	for files, want := range map[string]string{
+		`touch $'a\nb'`:                          "control characters",
+		"mkdir work/consort-inputs":              "results of other jobs",
+		"ln -s .git/annex/objects/x/y cube.fits": "git annex get",
+	} {
+		r := newProject(t, inRepository(files))
+		if _, err := Select(t.Context(), r); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("after %s: got the error %v, want one with %q", files, err, want)
 		}
+		r.Without = []string{"[ac]*"}
+		mustSelect(t, r)
 	}
 }
 
@@ -250,8 +262,8 @@ func TestDerivedListsLeaveTheOriginal(t *testing.T) {
 	if sentPaths(forSweep) != "../old, row" || !slices.Equal(aside, []string{"../new"}) || forSweep.why("row") != OfStoredRow {
 		t.Errorf("the sweep gets %q without %q, want ../old and the row's file for all rows", sentPaths(forSweep), aside)
 	}
-	if trimmed := list.Drop(TooLarge, []string{"../old"}); trimmed.Has("../old") || trimmed.why("../old") != TooLarge {
-		t.Errorf("after Drop, the list has %q, want ../old to be left out as too large", sentPaths(trimmed))
+	if trimmed := list.Drop(Vanished, []string{"../old"}); trimmed.Has("../old") || trimmed.why("../old") != Vanished {
+		t.Errorf("after Drop, the list has %q, want ../old to be left out", sentPaths(trimmed))
 	}
 	if sentPaths(list) != "../new, ../old, row" || list.why("row") != OfRow || notesOf(list) != "" {
 		t.Errorf("the original has %q and the notes %q, want it unchanged", sentPaths(list), notesOf(list))
@@ -267,8 +279,8 @@ func TestPackagesLackWhatIsNotUploaded(t *testing.T) {
 		onlyNamed bool
 		want      string
 	}{
-		{"../work", false, "../README.md pkg/a.py pkg/new.py pkg/wanted.py setup.py"},
-		{"../lib", false, "../README.md pkg/a.py setup.py"},
+		{"../work", false, "../README.md ../reply.txt pkg/a.py pkg/new.py pkg/wanted.py setup.py"},
+		{"../lib", false, "../README.md ../reply.txt pkg/a.py pkg/new.py setup.py"},
 		{"../lib", true, "pkg/a.py pkg/new.py setup.py"},
 		{"../vendor/lib", false, "pkg/a.py pkg/new.py setup.py"},
 	} {
@@ -322,8 +334,5 @@ func TestWithCompletesPackageInIgnoredDirectory(t *testing.T) {
 
 	if paths, err := list.CodeMissingFromPackage(t.Context(), dir); paths != nil || err != nil {
 		t.Errorf("the package lacks %q, with the error %v; want all its files", paths, err)
-	}
-	if notes := fmt.Sprint(notesOf(list.ForMessages(t.Context(), dir))); strings.Contains(notes, "Not uploaded") {
-		t.Errorf("got the notes %s, want none about files that the package has", notes)
 	}
 }

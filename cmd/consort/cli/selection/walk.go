@@ -1,7 +1,6 @@
 package selection
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,8 +18,6 @@ import (
 	"consort/shared/ids"
 )
 
-var errTooMany = fmt.Errorf("there are %w; start in a smaller directory, or use --without", filelist.ErrTooMany)
-
 // leave records why a path is left out. The first reason that has a message stays, because it is the most specific one.
 func (w *walk) leave(p string, why Reason) {
 	if p == w.Stdout && why != Excluded {
@@ -35,14 +32,17 @@ func (w *walk) remark(text, p string) { w.remarks.Add(news.Topic{Text: text}, p)
 
 func (w *walk) addNames() error {
 	for _, name := range w.Names {
-		if name.Reason == Matched && w.ignored[name.Path] {
+		if name.Reason == Matched && w.ignored[gitName(w.Local(name.Path))].path != "" {
 			w.remark("Warning: git ignores these files, but they are uploaded because an argument matches them", name.Path)
 		}
 
 		var err error
 		switch {
-		case name == WorkingDir:
+		case name == WorkingDir && w.OnlyNamed:
 			err = w.addByDefault(".")
+		case name == WorkingDir:
+			w.askGit(project.Up(w.Levels))
+			err = w.add(".", InWorkingDir, nil)
 		case name.Reason.IsSent():
 			err = w.addNamed(name.Path, name.Reason)
 		default:
@@ -100,7 +100,35 @@ func (w *walk) addOutputDirs() error {
 // addByDefault adds a directory without the files that git ignores.
 func (w *walk) addByDefault(dir string) error {
 	w.askGit(dir)
+	if project.LevelsUp(dir) > 0 {
+		w.addParents(dir, Place)
+		return w.add(dir, Elsewhere, nil)
+	}
 	return w.add(dir, InWorkingDir, nil)
+}
+
+// addRestOfProject adds what is outside the working directory.
+func (w *walk) addRestOfProject() error {
+	var above []fs.FileInfo
+	for level := w.Levels; level > 0 && !w.OnlyNamed; level-- {
+		info, err := os.Stat(w.Local(project.Up(level)))
+		if err != nil {
+			return err
+		}
+		above = append(above, info)
+		if err := w.addContent(project.Up(level), Elsewhere, above); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addExtra adds a path and its directories, unless the job gets them anyway.
+func (w *walk) addExtra(p string, f File) {
+	if !w.Has(p) {
+		w.sent[p] = f
+		w.addParents(p, Place)
+	}
 }
 
 // addNamed adds a path with all its content.
@@ -147,21 +175,33 @@ func (w *walk) addParents(p string, why Reason) {
 
 // add adds a file, or a directory with its content. Links are followed. above has the directories in which it is.
 func (w *walk) add(p string, why Reason, above []fs.FileInfo) error {
-	if len(w.sent) > 2*filelist.MaxFiles || w.ctx.Err() != nil {
-		return cmp.Or(w.ctx.Err(), errTooMany)
-	}
-	info, whyNot := w.inspect(w.Local(p), why.IsNamed(), above)
-	if whyNot != 0 {
-		w.leave(p, whyNot)
+	switch {
+	case w.ctx.Err() != nil:
+		return w.ctx.Err()
+	case len(w.sent) > 2*filelist.MaxFiles:
+		return w.errTooMany()
+	case w.sent[p].Reason.IsNamed() && !why.IsNamed():
 		return nil
 	}
-
-	f := File{Info: info, Reason: why}
-	if w.sent[p].Reason.IsNamed() {
-		f.Reason = Named
+	info, whyNot := w.inspect(w.Local(p), why.IsNamed(), above)
+	switch {
+	case whyNot != 0 || why.IsNamed():
+	case w.isEarlierResult(w.Local(p)):
+		whyNot = ResultsDir
+	case why == Admitted && w.isKeptBack(w.Local(p)):
+		whyNot = KeptBack
 	}
-	if !project.IsAncestor(p) {
-		w.sent[p] = f
+	if whyNot != 0 {
+		w.leave(p, whyNot)
+		return w.checkAnnex(p)
+	}
+
+	switch {
+	case project.IsAncestor(p):
+	case w.sent[p].Reason.IsNamed():
+		w.sent[p] = File{Info: info, Reason: Named}
+	case !w.Has(p) || !why.IsExtra():
+		w.sent[p] = File{Info: info, Reason: why}
 	}
 	if !info.IsDir() {
 		return nil
@@ -183,7 +223,8 @@ func (w *walk) addContent(dir string, why Reason, above []fs.FileInfo) error {
 	}
 
 	isEmpty := true
-	isForRows := w.Sweep != "" && project.IsWithin(w.Shown(w.Results), dir)
+	isForResults := w.Sweep != "" && project.IsWithin(w.Shown(w.Results), dir) ||
+		w.Sweep == "" && w.isInResults(dir) && !why.IsNamed()
 	for _, e := range content {
 		p := path.Join(dir, e.Name())
 		if project.IsAncestor(dir) { // it may lead back into the working directory
@@ -194,44 +235,56 @@ func (w *walk) addContent(dir string, why Reason, above []fs.FileInfo) error {
 				"--attach %[1]s", job)
 		}
 
-		if whyNot := w.whyLeftOut(p, e, why.IsNamed()); whyNot != 0 {
-			w.skip(p, whyNot)
-			isForRows = isForRows || whyNot == OwnRows || whyNot == OtherRows
+		if project.IsAncestor(p) && !why.IsNamed() { // each of them has its own walk
 			continue
 		}
-		if e.Type() == fs.ModeSymlink && w.Exists(p) {
-			w.remarks.Add(news.Aside("Symbolic links are followed, and their targets are uploaded"), p)
-			w.links = append(w.links, p)
+		if whyNot := w.whyLeftOut(p, e, why.IsNamed()); whyNot != 0 {
+			w.leave(p, whyNot)
+			isForResults = isForResults || whyNot == OwnRows || whyNot == OtherRows
+			continue
 		}
-		if err := w.add(p, why, above); err != nil {
+		if as := w.ignoredAs(p, e.Type() == fs.ModeSymlink); as.path != "" && !why.IsNamed() && !w.isJournalOfSent(p, e) {
+			w.skip(&skippedPath{path: p, entry: e, above: slices.Clone(above), as: as})
+			isEmpty = isEmpty && !w.Has(p)
+			continue
+		}
+
+		if err := w.addEntry(p, e, why, above); err != nil {
 			return err
 		}
 		isEmpty = isEmpty && !w.Has(p)
-		isForRows = isForRows || e.IsDir() && !w.Has(p)
+		isForResults = isForResults || e.IsDir() && !w.Has(p)
 	}
-	if isEmpty && isForRows { // or the first results would change the script
+	if isEmpty && isForResults { // or the first results would change the script
 		delete(w.sent, dir)
 	}
 	return nil
 }
 
-// skip leaves a path out, or hands it to the search for extras. An ignored directory is sent without its content,
-// because the script may write into it.
-func (w *walk) skip(p string, why Reason) {
-	if why != Ignored && why != OtherRows {
-		w.leave(p, why)
-		return
-	}
-	w.skipped[p] = why
+func (w *walk) isJournalOfSent(p string, e fs.DirEntry) bool {
+	return !e.IsDir() && w.Has(delivery.DatabaseOf(p))
+}
 
-	info, err := os.Stat(w.Local(p))
-	switch {
-	case why != Ignored || err != nil || !info.IsDir() || w.Has(p):
-	case isPackageMetadata(p):
-		w.emptyMetadata[p] = File{Info: info, Reason: Parent}
-	default:
-		w.sent[p] = File{Info: info, Reason: Parent}
+// addEntry is add for an entry of a directory.
+func (w *walk) addEntry(p string, e fs.DirEntry, why Reason, above []fs.FileInfo) error {
+	if err := checkName(p, why.IsNamed()); err != nil {
+		return err
 	}
+	if e.Type() == fs.ModeSymlink && w.Exists(p) {
+		w.remarks.Add(news.Aside("Symbolic links are followed, and their targets are uploaded"), p)
+		w.links = append(w.links, p)
+	}
+	return w.add(p, why, above)
+}
+
+// checkAnnex refuses a broken link that stands for a file of git-annex, as a pointer does in Git LFS.
+func (w *walk) checkAnnex(p string) error {
+	target, _ := os.Readlink(w.Local(p)) // most paths are no links
+	if strings.Contains(filepath.ToSlash(target), ".git/annex/") && !w.Exists(p) {
+		return fmt.Errorf("git-annex has not fetched the content of %s; run \"git annex get\", or leave such files out "+
+			"with --without", p)
+	}
+	return nil
 }
 
 var separateCopies = news.Topic{
@@ -244,39 +297,6 @@ func (w *walk) checkLinks() {
 	for _, p := range w.links {
 		if target := w.Shown(delivery.WithoutLinks(w.Local(p))); w.Has(target) {
 			w.remarks.Add(separateCopies, p+" and "+target)
-		}
-	}
-}
-
-// askGit adds what git ignores in a folder. If git cannot say that, the user decides.
-func (w *walk) askGit(dir string) {
-	local := delivery.WithoutLinks(w.Local(dir))
-	hasRepository := project.RepositoryOf(local) != ""
-	if hasRepository && !w.Exists(dir+"/.git") &&
-		project.Git(w.ctx, filepath.Dir(local), "check-ignore", "--quiet", local).Run() == nil {
-		hasRepository = false
-		w.remark("Warning: git ignores these directories entirely, so only the .gitignore files inside them decide "+
-			"what is left out of the upload", dir)
-	}
-
-	var listed []string
-	var err error
-	if hasRepository {
-		listed, err = project.ListIgnored(w.ctx, local)
-	} else if w.Exists(path.Join(dir, ".gitignore")) {
-		listed, err = project.ListWithoutRepository(w.ctx, local)
-	}
-	w.addIgnored(dir, listed, err)
-}
-
-// addIgnored takes an answer of git about a folder.
-func (w *walk) addIgnored(dir string, listed []string, err error) {
-	if err != nil {
-		w.Doubt = fmt.Sprintf("git could not list the files that it ignores (%v)", err)
-	}
-	for i, p := range listed {
-		if !strings.HasSuffix(p, "/") || i+1 == len(listed) || !strings.HasPrefix(listed[i+1], p) { // else only its files are
-			w.ignored[path.Join(dir, p)] = true
 		}
 	}
 }

@@ -1,0 +1,133 @@
+package selection
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"consort/cmd/consort/cli/project"
+	"consort/shared/delivery"
+	"consort/shared/filelist"
+	"consort/shared/shellword"
+)
+
+// This file applies the user's decisions to the files that git ignores.
+
+// Undecided is a pattern of git on which the user has not decided, although it keeps files from the job.
+type Undecided struct {
+	Pattern string
+	Paths   []string // of files and directories
+	Amount           // below these paths; the count stops after filelist.MaxFiles files
+}
+
+// skippedPath is an ignored path that the walk has met.
+type skippedPath struct {
+	path    string
+	entry   fs.DirEntry
+	above   []fs.FileInfo // its directories
+	as      ignoredPath
+	pattern string
+}
+
+// skip keeps an ignored path for addIgnored. A directory is sent in any case, because the script may write into it.
+func (w *walk) skip(s *skippedPath) {
+	w.skipped[s.path] = true
+	w.pending = append(w.pending, s)
+
+	info, whyNot := w.inspect(w.Local(s.path), false, s.above)
+	switch {
+	case whyNot != 0 || !info.IsDir() || w.Has(s.path) || w.isInResults(s.path):
+	case isPackageMetadata(s.path):
+		w.emptyMetadata[s.path] = File{Info: info, Reason: Parent}
+	case project.LevelsUp(s.path) > 0:
+		w.sent[s.path] = File{Info: info, Reason: Place}
+	default:
+		w.sent[s.path] = File{Info: info, Reason: Parent}
+	}
+}
+
+// addIgnored adds the ignored paths that the user wants, and searches the others for the outputs of earlier jobs.
+func (w *walk) addIgnored() error {
+	others := w.pending
+	if !w.OnlyNamed {
+		var err error
+		if others, err = w.addAdmitted(); err != nil {
+			return err
+		}
+	}
+
+	search := newSearch(w)
+	undecided := map[string][]string{}
+	lacksWorkingDir := false
+	for _, s := range others {
+		lacking := search.run(s)
+		_, isDecided := w.Decisions.IsSent[s.pattern]
+		switch {
+		case lacking == nil || w.OnlyNamed:
+		case !isDecided && !w.Decisions.LeavesOthers:
+			undecided[s.pattern] = append(undecided[s.pattern], lacking...)
+		case project.LevelsUp(s.path) == 0 && w.ignoredAround(w.Here) != ignoredPath{}:
+			lacksWorkingDir = true
+		}
+	}
+	if lacksWorkingDir {
+		return errors.New(`git ignores the working directory, so the job would not get its files; add "--with ." to ` +
+			"upload them, or --only-named if the job needs none")
+	}
+
+	for _, pattern := range slices.Sorted(maps.Keys(undecided)) {
+		w.undecided = append(w.undecided, Undecided{pattern, undecided[pattern], w.measure(undecided[pattern])})
+	}
+	return w.ctx.Err()
+}
+
+// addAdmitted adds the paths whose pattern is to be sent, and returns the others.
+func (w *walk) addAdmitted() (others []*skippedPath, _ error) {
+	isMatched := map[string]bool{}
+	for len(w.pending) > 0 { // an admitted directory can have a repository of its own
+		next := w.pending
+		w.pending = nil
+		if err := w.namePatterns(next); err != nil {
+			return nil, err
+		}
+
+		for _, s := range next {
+			isMatched[s.pattern] = true
+			if !w.Decisions.IsSent[s.pattern] {
+				others = append(others, s)
+			} else if err := w.addEntry(s.path, s.entry, Admitted, s.above); err != nil {
+				return nil, err
+			}
+		}
+	}
+
+	for _, pattern := range w.Wanted {
+		if !isMatched[pattern] {
+			return nil, fmt.Errorf("--with-ignored %s: git ignores no file of the project by this pattern; --dry-run "+
+				"lists the patterns, and --with uploads a path", shellword.Quote(pattern))
+		}
+	}
+	return others, nil
+}
+
+// measure helps the user to decide, so it passes over what it cannot read.
+func (w *walk) measure(paths []string) (sum Amount) {
+	for _, p := range paths {
+		_ = filepath.WalkDir(delivery.WithoutLinks(w.Local(p)), func(_ string, e fs.DirEntry, err error) error {
+			if sum.Files > filelist.MaxFiles || w.ctx.Err() != nil {
+				return fs.SkipAll
+			}
+			if err != nil || e.IsDir() {
+				return nil
+			}
+			if info, err := e.Info(); err == nil {
+				sum = sum.Plus(Amount{info.Size(), 1})
+			}
+			return nil
+		})
+	}
+	return sum
+}
