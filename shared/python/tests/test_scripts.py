@@ -314,3 +314,14 @@ def test_running_job(proxy, c, gate):
     with pytest.raises(consort.Refused) as refusal:
         job.files()
     assert refusal.value.status == 409
+
+
+def test_ignored_files_need_a_decision(c, project):
+    (project / ".gitignore").write_text("*.dat\n")
+    (project / "a.dat").write_text("flux\n")
+    with pytest.raises(consort.ConsortError, match=re.escape('with_ignored=["*.dat"]')):
+        c.run("true")
+
+    c.run("sh", "-c", "cat *.dat >out.txt", with_ignored=["*.dat"]).wait()
+    assert (project / "out.txt").read_text() == "flux\n"
+    c.run("test", "!", "-e", "a.dat", no_ignored=True).wait()

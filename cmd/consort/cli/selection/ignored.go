@@ -65,6 +65,7 @@ func (w *walk) addIgnored() error {
 	for _, s := range others {
 		lacking := search.run(s)
 		_, isDecided := w.Decisions.IsSent[s.pattern]
+		w.declined[s.path] = isDecided
 		switch {
 		case lacking == nil || w.OnlyNamed:
 		case !isDecided && !w.Decisions.LeavesOthers:

@@ -119,3 +119,11 @@ func TestDecisionsThatCannotBeMeantAreRefused(t *testing.T) {
 		t.Errorf("got the error %v, want one about the unknown pattern", err)
 	}
 }
+
+func TestDecisionAlsoHoldsForPackage(t *testing.T) {
+	r := newProject(t, inRepository("mkdir work/pkg; echo local.py >.gitignore; touch work/{setup.py,pkg/{__init__,local}.py}"))
+	r.Decisions.IsSent = map[string]bool{"local.py": false}
+	if paths, err := mustSelect(t, r).CodeMissingFromPackage(t.Context(), r.Here); paths != nil || err != nil {
+		t.Errorf("got the undecided files %q and the error %v, want no second question", paths, err)
+	}
+}

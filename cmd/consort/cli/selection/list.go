@@ -33,6 +33,7 @@ type List struct {
 	remarks news.Notes // about paths that are sent
 
 	skipped       map[string]bool // the ignored paths
+	declined      map[string]bool // those of them on whose pattern the user has decided
 	emptyMetadata map[string]File // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }
 

@@ -93,7 +93,7 @@ func (l *List) addOuterPatterns(own *walk) {
 }
 
 // CodeMissingFromPackage returns the manifests, modules and data files that the build of the package in a directory does not see,
-// although --without does not match them.
+// although the user has not decided on them.
 func (l *List) CodeMissingFromPackage(ctx context.Context, local string) (paths []string, _ error) {
 	isWithheld, err := l.WithheldFromPackage(ctx, local)
 	if err != nil {
@@ -107,7 +107,8 @@ func (l *List) CodeMissingFromPackage(ctx context.Context, local string) (paths 
 			return err
 		}
 		shown := l.Shown(own.Local(p))
-		if isCode(own, p) && !filelist.IsHidden(p) && !l.Excludes(without, shown) {
+		isDecided := l.Excludes(without, shown) || l.declined[shown] || l.Decisions.LeavesOthers
+		if isCode(own, p) && !filelist.IsHidden(p) && !isDecided {
 			paths = append(paths, shown)
 		}
 		if e.IsDir() {
