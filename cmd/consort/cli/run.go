@@ -283,7 +283,7 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 		start = r.runSweep
 	}
 	for {
-		if err := start(ctx); !errors.Is(err, errFilesVanished) {
+		if err := start(ctx); !errors.Is(err, errScriptChanged) {
 			return err
 		}
 	}

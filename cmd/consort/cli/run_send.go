@@ -22,8 +22,8 @@ import (
 	"consort/shared/userapi"
 )
 
-// errFilesVanished means that the command begins again, because files have left the project during the upload.
-var errFilesVanished = errors.New("files were removed during the upload")
+// errScriptChanged means that the command begins again with other files.
+var errScriptChanged = errors.New("the script has changed")
 
 // noticedBytes is the size of an upload that takes long enough to be announced.
 const noticedBytes = 10e6
@@ -69,6 +69,7 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
 		return err
 	}
 
+	withoutSecrets := r.job.Fields
 	if r.job.Definition, err = r.Store(ctx, r.project); err == nil {
 		err = r.Sign(ctx, r.job.Definition, b.Digest, requests)
 	}
@@ -81,6 +82,10 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
 	}
 	if err == nil {
 		err = r.submitWithShell(ctx, submit)
+	}
+	if errors.Is(err, errScriptChanged) {
+		r.job.Fields = withoutSecrets // they are signed for this digest
+		return err
 	}
 	if r.hasSent && err == nil {
 		r.c.ReleaseFiles(ctx, r.holder)
@@ -132,7 +137,7 @@ func (r *scriptRun) explainUpload(ctx context.Context, err error, files filelist
 	if errors.Is(err, fs.ErrNotExist) {
 		hasVanished, needed := r.script.LeaveOutVanished()
 		if hasVanished {
-			return errFilesVanished
+			return errScriptChanged
 		}
 		err = cmp.Or(needed, err)
 	} else if changed := r.script.CheckUnchanged(files); changed != nil && ctx.Err() == nil && !userapi.IsTemporary(err) {

@@ -189,14 +189,15 @@ func TestOutputsThatAJobDoesNotGet(t *testing.T) {
 }
 
 func TestWhichChangesStopASweep(t *testing.T) {
-	p := newProject(t, inRepository("touch paper.tex p.cfg m.c; echo paper.tex >Makefile; echo ../p.cfg >work/Makefile"))
+	p := newProject(t, inRepository("touch paper.tex p.cfg work/run.log"))
 	command := Command{Words: []string{"make"}, Sweep: "scan"}
 	stored := p.mustRead(command).Folder
-	p.shell("cd ..; echo 1 | tee paper.tex p.cfg m.c")
+	p.shell("cd ..; echo 1 | tee paper.tex p.cfg work/run.log")
 
+	command.Without = []string{"*.tex"}
 	s := p.mustRead(command)
 	s.IsEarlierOwn = true
-	if got, want := s.Compare(stored, false).Edits, []string{"../m.c", "../p.cfg"}; !slices.Equal(got, want) {
+	if got, want := s.Compare(stored, false).Edits, []string{"../p.cfg"}; !slices.Equal(got, want) {
 		t.Errorf("the sweep is stopped by %q, want %q", got, want)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"sync"
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
@@ -83,9 +82,8 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (c Changes) {
 			changed[script.ResultPath(s.Origin.Directory, f.Path)] = true
 		}
 	}
-	allCode := sync.OnceValue(s.allCode)
 	for _, p := range slices.Sorted(maps.Keys(changed)) {
-		if !allCounts && s.mayKeepStored(p, allCode) {
+		if !allCounts && s.mayKeepStored(p) {
 			c.Minor = append(c.Minor, p)
 		} else {
 			c.Edits = append(c.Edits, p)
@@ -122,33 +120,9 @@ func (s *Script) RerunFlag() string {
 	return "--replace"
 }
 
-// mayKeepStored reports whether a sweep continues with its stored version of a file that has changed or is gone. That is
-// so if the user leaves the file out, and for an extra such as the text of the paper, which nothing refers to.
-func (s *Script) mayKeepStored(p string, allCode func() []byte) bool {
-	if !s.IsEarlierOwn || s.source[p] != nil {
-		return false
-	}
-	if s.isWithheld(p) || isLog(p) {
-		return true
-	}
-
-	for part := range project.WithFolders(p) {
-		if s.isMentioned(part) || project.HasWord([]byte(s.Line()), path.Base(part)) {
-			return false
-		}
-	}
-	return s.files.MayBeExtra(p) && !project.IsCode(p, false) && !project.HasWord(allCode(), path.Base(p))
-}
-
-// allCode joins the uploaded code. A Makefile above the working directory usually builds the paper, and does not count.
-func (s *Script) allCode() (text []byte) {
-	for p, f := range s.files.All() {
-		isOfOthers := project.IsSetup(p) && project.LevelsUp(p) > 0
-		if project.IsCode(p, f.IsProgram) && !isOfOthers {
-			text = append(text, "\n"+s.codeOf(p)...)
-		}
-	}
-	return text
+// mayKeepStored reports whether a sweep continues with its stored version of a file that has changed or is gone.
+func (s *Script) mayKeepStored(p string) bool {
+	return s.IsEarlierOwn && s.source[p] == nil && (s.isWithheld(p) || isLog(p))
 }
 
 // isLog reports whether a file is probably written by the commands that submit the sweep.

@@ -34,7 +34,6 @@ type skippedPath struct {
 
 // skip keeps an ignored path for addIgnored. A directory is sent in any case, because the script may write into it.
 func (w *walk) skip(s *skippedPath) {
-	w.skipped[s.path] = true
 	w.pending = append(w.pending, s)
 
 	info, whyNot := w.inspect(w.Local(s.path), false, s.above)
@@ -57,6 +56,10 @@ func (w *walk) addIgnored() error {
 		if others, err = w.addAdmitted(); err != nil {
 			return err
 		}
+	}
+
+	if others == nil {
+		return nil
 	}
 
 	search := newSearch(w)

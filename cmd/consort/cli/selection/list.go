@@ -32,8 +32,7 @@ type List struct {
 	leftOut map[string]Reason
 	remarks news.Notes // about paths that are sent
 
-	skipped       map[string]bool // the ignored paths
-	declined      map[string]bool // those of them on whose pattern the user has decided
+	declined      map[string]bool // ignored paths on whose pattern the user has decided
 	emptyMetadata map[string]File // ignored directories for which isPackageMetadata holds; stored sweeps can have them
 }
 
@@ -143,12 +142,3 @@ func (l *List) Entry(p string, f File) filelist.Entry {
 	return filelist.Entry{Path: stored, SHA256: f.SHA256, Size: f.Info.Size()}
 }
 
-// MayBeExtra reports whether a path is an extra, or could have been one when an earlier command sent it.
-func (l *List) MayBeExtra(p string) bool {
-	for part := range project.WithFolders(p) {
-		if l.skipped[part] {
-			return true
-		}
-	}
-	return l.sent[p].Reason.IsExtra() || !l.Has(p) && project.LevelsUp(p) > 0
-}

@@ -44,9 +44,6 @@ type searched struct {
 
 func newSearch(from *walk) *search {
 	w := &search{walk: from, promises: map[string]bool{}}
-	if len(w.skipped) == 0 {
-		return w
-	}
 	for local := range w.Produced.Files {
 		for dir := filepath.Dir(local); !w.promises[dir]; dir = filepath.Dir(dir) {
 			w.promises[dir] = true

@@ -90,7 +90,7 @@ type walk struct {
 func newWalk(ctx context.Context, r Request) *walk {
 	list := &List{
 		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: news.Notes{},
-		skipped: map[string]bool{}, declined: map[string]bool{}, emptyMetadata: map[string]File{},
+		declined: map[string]bool{}, emptyMetadata: map[string]File{},
 	}
 	return &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]ignoredPath{}, suppliers: r.findSuppliers()}
 }
