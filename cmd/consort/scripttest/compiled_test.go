@@ -47,7 +47,7 @@ func TestOwnExtension(t *testing.T) {
 	u.ok("sed -i s/42/43/ fast/answer.h; consort run a.py", "answer 43 None")
 	u.ok(`echo 'extra-build-variables.fast.N = "100"' >uv.toml; consort run a.py; rm uv.toml`, "answer 143 None")
 	u.ok("git rm -qf --cached fast/answer.h; echo answer.h >.gitignore")
-	u.want(125, "consort run a.py", "answer.h: No such file")
+	u.want(125, "consort run --no-ignored a.py", "answer.h: No such file")
 	u.ok("consort run --with fast/answer.h a.py; rm .gitignore", "answer 43 None")
 	u.want(125, "sed -i s/43/unknown/ fast/answer.h; consort run a.py",
 		"cannot build fast-1.zip: fast/answer.h:1", "undeclared", "!will try", "!Linking")

@@ -98,10 +98,8 @@ func TestWheelLacksIgnoredFiles(t *testing.T) {
 		echo local_settings.py >.gitignore; echo . >requirements.txt
 		echo 'import setuptools; setuptools.setup(name="lib", version="1", packages=["lib"])' >setup.py
 		echo 'import importlib.metadata as m; print(*m.files("lib"))' >show.py`)
-	u.want(125, "touch lib/_version.py; echo _version.py >>.gitignore; consort run -q show.py",
-		"does not track them: lib/local_settings.py\n", "!lib/__init__.py")
-	u.ok("consort run -q --without lib/local_settings.py show.py 2>/dev/null", "lib/__init__.py", "!local_settings")
-	u.want(125, "consort run -q show.py", "lib/local_settings.py") // although the wheel is in the cache
+	u.want(125, "consort run -q show.py", "--with-ignored local_settings.py")
+	u.ok("consort run -q --without-ignored local_settings.py show.py 2>/dev/null", "lib/__init__.py", "!local_settings")
 	u.ok("! grep -rl 'PASSWORD = \"hush' $XDG_CACHE_HOME/consort/packages")
 	u.ok("consort run -q --with lib/local_settings.py show.py", "lib/local_settings.py")
 }
@@ -114,8 +112,7 @@ func TestPackageInIgnoredDirectory(t *testing.T) {
 		printf 'local_settings.py\nvendor/\n' >.gitignore; echo ./vendor/ext >requirements.txt
 		echo 'import setuptools; setuptools.setup(name="ext", version="1", packages=["ext"])' >vendor/ext/setup.py
 		echo 'import importlib.metadata as m; print(*m.files("ext"))' >show.py`)
-	u.want(125, "consort run show.py", "does not track them: vendor/ext/ext/local_settings.py\n",
-		"uploaded from them: vendor\n", "!--with: vendor\n")
+	u.want(125, "consort run --without-ignored vendor show.py", "git ignores them: vendor/ext/ext/local_settings.py\n")
 	u.ok("consort run --without local_settings.py show.py", "ext/__init__.py", "!ext/local_settings", "!matches no file")
 	u.ok("! grep -rl 'PASSWORD = \"hush' $XDG_CACHE_HOME/consort/packages")
 	u.ok("consort run -q --with vendor/ext/ext/local_settings.py show.py", "ext/local_settings.py")

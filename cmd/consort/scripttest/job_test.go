@@ -20,7 +20,7 @@ func TestFilesGoAndComeBack(t *testing.T) {
 		[ empty -nt extra.dat ] && [ empty -ot 'a b.txt' ] && echo 'in order'
 		echo more >>empty; echo 1 | tee ../data/named >../data/other
 	END`)
-	const list = `consort run --token-file token --with ~/.config/consort/keys --with extra.dat --without '*.log' \
+	const list = `consort run --token-file token --no-ignored --with ~/.config/consort/keys --with extra.dat --without '*.log' \
 		list.sh ../data/x "$PWD/a b.txt" ~/study/data/named /no/such --help '' '{x}'`
 	u.ok(list+"; rm ../data/named",
 		"<./a b.txt>", "<./extra.dat>", "<../data/x>", "<./raw>", "!<./raw/", "!<./.", "!<./big.log>", "!/token>", "!/ed25519.pem>",
@@ -41,8 +41,8 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", "./kept:new", "./deep/file:new", "./helper.py:old", "!.pyc:")
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Downloaded: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")
-	u.ok(`touch -d 2001-01-01 out/found; consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`,
-		"reused from the identical job", "!out/found")
+	u.ok(`touch -d 2001-01-01 out/a; consort run -d out --reuse sh -c 'cp kept a; cat a >kept'`,
+		"reused from the identical job")
 	u.ok("consort run -d out touch a", "but the job neither received nor wrote them: out/kept")
 	u.ok("consort run -d out touch a", "!out/kept")
 }

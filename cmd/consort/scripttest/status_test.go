@@ -171,7 +171,7 @@ func linksOfFiles(u *user) {
 	u.update("cd b; rm got/*", "consort job results get "+published+" result -d got")
 
 	// A link is no privilege.
-	u.ok(`cd b; echo got >.gitignore; consort run -q sh -c 'test -z "$(ls got)"'`)
+	u.ok(`cd b; echo got >.gitignore; consort run -q --no-ignored sh -c 'test -z "$(ls got)"'`)
 	u.ok(`cd a; consort run sh -c 'echo x=42 >gen.py' 2>&1 | grep 'Not downloaded'; cat gen.py`, "x=41")
 }
 

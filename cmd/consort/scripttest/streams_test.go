@@ -9,7 +9,8 @@ func withModel(t *testing.T) (u *user, in string) {
 	u = atDev(t)
 	in = enter("paper")
 	u.ok(in + `mkdir sub; printf 'pear\napple\n' >input.dat; echo '*.dat' >.gitignore
-		echo sort >model.sh; echo 'cat -n table.dat >fig.txt' >plot.sh; ` + commitAll)
+		echo sort >model.sh; echo 'cat -n table.dat >fig.txt' >plot.sh
+		printf '[run]\nno_ignored = true\n' >consort.toml; ` + commitAll)
 	return u, in
 }
 

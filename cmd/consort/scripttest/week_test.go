@@ -75,17 +75,8 @@ func TestFailureOnTerminal(t *testing.T) {
 	u.onTerminal("cd ~/plain; ! consort run fit.py", `File "fit.py", line 1`, "--packages current")
 }
 
-func TestScriptHearsOfTheDataThatItNames(t *testing.T) {
+func TestFailureNamesDeletedOutput(t *testing.T) {
 	u := atDev(t)
-	u.ok(`git init -q; mkdir data; echo 1 >data/a.dat; echo data >.gitignore; echo 'ls data/ | wc -l' >count.sh; echo 'data=1' >other.sh`)
-	const said = "--with: data"
-	u.ok("consort run true", said)
-	u.ok("consort run other.sh", "!"+said)
-	u.ok("consort run count.sh", said)
-	u.ok("consort run count.sh", "!"+said)
-	u.ok("consort run --with data count.sh; consort run count.sh", said)
-	u.want(2, "consort run sh -c 'echo syntax error >&2; exit 2'", "!--with")
-
 	u.ok("consort run sh -c 'echo 1 >a'; consort run sh -c 'cat a >b'; rm a")
 	u.want(1, "consort run sh -c 'cat a >b'", "The job did not get a, which an earlier job wrote", "sh -c 'echo 1 >a'")
 }
@@ -99,14 +90,14 @@ func TestCrateOfUnbuiltEdit(t *testing.T) {
 func TestOptionsOfProject(t *testing.T) {
 	u := atDev(t)
 	u.ok(`git init -q ..; mkdir ../data ../cal; echo 1 | tee ../data/a ../data/b.tmp ../cal/c; printf 'data\ncal\n' >../.gitignore
-		printf '[run]\nwith = ["data"]\nwithout = ["*.tmp", "*.bak"]\nmemory = "300MiB"\nduration = "5m"\n' >../consort.toml`)
+		printf '[run]\nwith = ["data"]\nwithout = ["*.tmp", "*.bak"]\nmemory = "300MiB"\nduration = "5m"\nno_ignored = true\n' >../consort.toml`)
 	u.ok("consort run --duration 7m --with ../cal sh -c 'cd ..; echo */*'", "cal/c data/a", "!b.tmp", "300 MiB", "limit of 7 m", "!Warning")
 	u.ok("consort run --dry-run --duration 7m true", "with: ../data (from ../consort.toml)", "duration: 7m (from the command line)",
 		"duration: 5m (in ../consort.toml, but overridden")
 	u.ok(`consort run -q -p resource_memory=200MiB sh -c 'echo $CONSORT_MEMORY_MB'`, "200")
 	u.ok(`consort run -q --name m --each resource_memory=100MiB sh -c 'echo $CONSORT_MEMORY_MB >mb'; cat m/*/mb`, "100")
 
-	u.ok(`printf '#!/bin/sh\n#SBATCH -t 3\ncd ..; ls data/\n' >job; consort run job`, "2 GiB", "!\na")
+	u.ok(`printf '#!/bin/sh\n#SBATCH -t 3\ncd ..; ls data/\n' >job; consort run --no-ignored job`, "2 GiB", "!\na")
 
 	u.ok(`consort run -q --fetch ../consort.toml --fetch consort.toml sh -c 'echo x | tee consort.toml >../consort.toml'
 		[ ! -e consort.toml ]; grep memory ../consort.toml`, "no job may write the options", "!--fetch")
