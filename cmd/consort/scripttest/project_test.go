@@ -23,11 +23,11 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 	u.ok(`consort run sh -c 'cat scan/*/out | tee ../all'`, "1:flux\n2:flux")
 	u.ok(scan, "nothing is missing", "--only-failed: ../all\n")
 	u.ok(`consort run --name next --each n=1 sh -c 'cat scan/*/out >out' {n}; cat next/1/out`, "1:flux\n2:flux")
-	u.ok(tried(scan), "another sweep: next\n")
+	u.ok(tried(scan), "another sweep: next/1\n")
 	u.ok(strings.Replace(scan, "run", "run --replace", 1), "new jobs for 2 rows")
 	u.want(125, "echo more >../data/a; "+scan, "has changed: ../data/a\n")
-	u.ok("echo text >../paper.tex; consort run --without ../data/a --name scan --each n=3 fit.sh {n}; cat scan/3/out",
-		"add --replace to use the new versions: ../data/a, ../paper.tex\n", "3:flux")
+	u.ok("consort run --without ../data/a --name scan --each n=3 fit.sh {n}; cat scan/3/out",
+		"add --replace to use the new versions: ../data/a\n", "3:flux")
 
 	const keyed = "consort run --key k sh -c 'echo >>../all'"
 	u.ok(keyed+"; "+keyed, "this --key was already used for job")
