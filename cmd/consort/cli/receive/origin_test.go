@@ -165,6 +165,7 @@ func (p *testProject) submit(c ownscript.Command) *receive.Origin {
 	c.Dir, c.StateDir = p.dir, p.home+"/state"
 	c.Account, c.Resources = new(ownscript.Account), map[string]string{}
 	c.Reporter = news.New(func(line string) { p.Log(line) })
+	c.Ignored.LeavesOthers = true
 	s, err := ownscript.Read(p.Context(), c)
 	if err != nil {
 		p.Fatalf("read the command %q: %v", c.Words, err)
