@@ -61,7 +61,7 @@ func leaveAtSite(ctx context.Context, e *workspace.Ended, d *definition.Definiti
 			received[script.ResultPathWithin(d.Script.Directory, f.Path)] = f.SHA256
 		}
 	}
-	outputs, report, err := deliverWithStores(ctx, e, to, array, received, outputsToLeave(o, d.Script.Directory, all))
+	outputs, report, err := deliverTask(ctx, e, to, array, received, outputsToLeave(o, d.Script.Directory, all))
 	if d.IsArray() { // the other files belong to the other tasks
 		delete(report.Paths, delivery.Leftover)
 	}

@@ -43,11 +43,10 @@ func deliverWithStores(
 	ctx context.Context, o *workspace.Ended, to *inplace.Folder, array string, received map[string]string, outputs []*delivery.File,
 ) (*delivery.Delivery, delivery.Report, error) {
 	stores := findStores(received, outputs)
-	hasFailed := o.Facts.ExitCode == nil || *o.Facts.ExitCode != 0 || o.EndedByAgent != nil
 	switch {
-	case len(stores) == 0 && (array == "" || hasFailed || delivery.IsGone(filepath.Join(to.Dir, ownersFile))):
+	case len(stores) == 0 && (array == "" || hasFailed(o) || delivery.IsGone(filepath.Join(to.Dir, ownersFile))):
 		return to.Deliver(ctx, outputs)
-	case array != "" && hasFailed:
+	case array != "" && hasFailed(o):
 		return deliverAside(ctx, o, to, outputs)
 	}
 	storesMu.Lock()

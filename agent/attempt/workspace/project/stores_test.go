@@ -26,6 +26,7 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 	for name, c := range map[string]struct {
 		tasks              []task
 		want, backup, note string
+		fails              bool // without a note
 	}{
 		"each task creates the store": {
 			tasks: []task{{"s1", create + "echo a >z/0", nil}, {"s1", create + "echo b >z/1", nil}},
@@ -71,6 +72,18 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 			tasks: []task{{"s1", table + "echo a >z/0", nil}, {"s1", table, nil}},
 			want:  "table.dat:t table.info:t", backup: "j1/z/0:a j1/z/table.dat:t j1/z/table.info:t",
 		},
+		"two tasks write one file": {
+			tasks: []task{{"s1", "mkdir z; echo a >z/f", nil}, {"s1", "mkdir z; echo b >z/f", nil}},
+			want:  "f:b", backup: "j1/z/f:a", fails: true,
+		},
+		"two tasks write the same": {
+			tasks: []task{{"s1", "mkdir z; echo a >z/f", nil}, {"s1", "mkdir z; echo a >z/f", nil}},
+			want:  "f:a",
+		},
+		"a later array writes that file": {
+			tasks: []task{{"s1", "mkdir z; echo a >z/f", nil}, {"s2", "mkdir z; echo b >z/f", nil}},
+			want:  "f:b", backup: "j1/z/f:a",
+		},
 		"two tasks write one chunk": {
 			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo b >z/0", given}},
 			want:  ".zarray:m 0:b 1:old", backup: "j1/z/0:a", note: conflict,
@@ -107,8 +120,8 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 				notes += jobtest.Notes(j) + "\n"
 				hasFailed = hasFailed || e.Lack != nil
 			}
-			if hasFailed != (c.note != "") {
-				t.Errorf("a task has failed: %t, want that only with a warning", hasFailed)
+			if hasFailed != (c.note != "" || c.fails) {
+				t.Errorf("a task has failed: %t, want the opposite", hasFailed)
 			}
 
 			wantFiles(t, dir+"/z", c.want)
