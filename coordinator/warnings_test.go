@@ -26,7 +26,8 @@ func TestCollectionWithARetractedFile(t *testing.T) {
 		}
 		check := func(ref string, want bool) (reusedFrom string) {
 			w.T.Helper()
-			a := w.PostAs(coordtest.Alice, "/rest/probe-2", http.StatusSeeOther, "many", ref, "PHASE", "RUN", "REUSE", "true")
+			a := w.PostAs(coordtest.Alice, "/rest/probe-2", http.StatusSeeOther, "many", ref, "PHASE", "RUN", "REUSE", "true",
+				userapi.AllowRetractedField, "true")
 			job, links := w.View(a.Header.Get("Location")), strings.Join(a.Header.Values("Link"), " ")
 			if strings.Contains(links, userapi.RelRetracted) != want || (job.Inputs[0].Retracted != nil) != want {
 				w.T.Errorf("%s: got the links %q and the input %+v, want a retraction: %v", ref, links, job.Inputs[0], want)
@@ -42,12 +43,19 @@ func TestCollectionWithARetractedFile(t *testing.T) {
 		check(files+"/out/a", false)
 		w.WantWords(w.View(earlier).Inputs[0].Retracted.Reason, entity, "a cloud")
 
-		change, err := w.submitNamed("named", "probe-2", "many="+files)
+		w.WantWords(w.PostAs(coordtest.Alice, "/rest/probe-2", http.StatusBadRequest, "many", files).Text(), "was retracted")
+		if _, err := w.submitNamed("named", "probe-2", "many="+files); err == nil {
+			w.T.Error("a sweep with a retracted input was created, want a refusal")
+		}
+		change, err := w.alice().SubmitSweep(w.T.Context(), userapi.SubmitSweep{
+			Name: "named", Definition: "probe-2", Values: userapi.Fields{"many": {files}}, AllowRetracted: true,
+			Rows: &userapi.RowsTable{Columns: []string{"row"}, Rows: []userapi.TableLine{{Cells: []string{"job"}}}},
+		})
 		w.must(err)
 		w.WantWords(strings.Join(change.Notes, ""), entity, "was retracted")
 		w.WantWords(w.Do(coordtest.Request{
 			Method: http.MethodPost, Path: "/api/v1/jobs", Token: coordtest.Alice, Type: "application/json",
-			Body: strings.NewReader(`{"definition": "probe-2", "values": {"many": ["` + files + `"]}}`),
+			Body: strings.NewReader(`{"definition": "probe-2", "allowRetracted": true, "values": {"many": ["` + files + `"]}}`),
 		}).Text(), "was retracted")
 
 		retract(userapi.Retract{Entity: entity, Withdraw: true})

@@ -172,6 +172,10 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 			return nil, invalidInput(set.Name, "is a file, and cannot be changed to a text value; create a new job")
 		}
 	}
+	retracted, err := s.checkRetracted(p, r, checked.namedInputs(r))
+	if err != nil {
+		return nil, err
+	}
 	if err := s.holdFolders(ctx, p, checked.folders); err != nil {
 		return nil, err
 	}
@@ -200,7 +204,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err != nil {
 		return nil, err
 	}
-	return &Updated{Retracted: s.retracted(id, body.SetInputs), Doubts: checked.doubts}, nil
+	return &Updated{Retracted: retracted, Doubts: checked.doubts}, nil
 }
 
 // namedInputs returns the inputs that the request names, without those that come from defaults.

@@ -56,6 +56,8 @@ type Request struct {
 	For string
 	// UploadsByHash is set if the user has only named the uploads, and may not have the right to read them.
 	UploadsByHash bool `json:"-"`
+	// AllowsRetracted is the user's consent to retracted inputs.
+	AllowsRetracted bool `json:"-"`
 
 	isTrial bool // it is only checked, and may stand for the rows of a sweep
 }
@@ -86,7 +88,7 @@ type Created struct {
 	Phase      string
 	// Earlier is a completed job with the same request that the user may read; nil if none was found, and for drafts.
 	Earlier *state.Job
-	// Retracted has the identifiers (ent:…) of the input files that are retracted. The job is created all the same.
+	// Retracted has the identifiers (ent:…) of the input files that are retracted. See Request.AllowsRetracted.
 	Retracted []string
 	// Doubts are the values that do not fit their xtype, which format 1 accepts, and a run limit that was lowered.
 	Doubts []definition.Problem
@@ -129,6 +131,10 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	if err != nil {
 		return nil, err
 	}
+	retracted, err := s.checkRetracted(p, r.Request, body.Inputs)
+	if err != nil {
+		return nil, err
+	}
 	var made *Created
 	if r.Reuse && !body.ReuseLater {
 		made, err = s.reuse(ctx, p, r.Key, hash, body)
@@ -143,6 +149,7 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 		return nil, err
 	}
 	made.Doubts = append(doubts, made.Doubts...)
+	made.Retracted = retracted
 	return made, nil
 }
 
@@ -176,15 +183,8 @@ func (s *Service) Check(
 	if err != nil {
 		return nil, err
 	}
-	return append(checked.doubts, RetractionDoubts(s.retracted("", checked.inputs))...), nil
-}
-
-// RetractionDoubts returns Created.Retracted as warnings, for answers that have no links.
-func RetractionDoubts(retracted []string) (doubts []definition.Problem) {
-	for _, entity := range retracted {
-		doubts = append(doubts, definition.Problem{Name: "input " + entity, Why: "was retracted"})
-	}
-	return doubts
+	retracted, err := s.checkRetracted(p, r, checked.inputs)
+	return append(checked.doubts, RetractionDoubts(retracted)...), err
 }
 
 // prepare checks a request and returns the command that creates the job, and Created.Doubts.
@@ -268,7 +268,6 @@ func (s *Service) propose(
 		ID:         result.Job,
 		Definition: body.Definition,
 		Phase:      result.Phase,
-		Retracted:  s.retracted(body.Id, body.Inputs),
 	}
 	if body.Run { // a draft can still change
 		created.Earlier = s.findEarlier(p, body, maxEarlierRead)

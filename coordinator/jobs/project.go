@@ -117,7 +117,11 @@ func (s *Service) StoreSources(
 	}
 
 	id, err := s.saveSources(ctx, p, d, sources, asked.DirectoryRanks)
-	return &userapi.StoredSources{ID: id, Warnings: RetractionWarnings(retracted)}, err
+	stored := &userapi.StoredSources{ID: id, Warnings: RetractionWarnings(retracted)}
+	for _, r := range retracted {
+		stored.Retracted = append(stored.Retracted, r.File.Path)
+	}
+	return stored, err
 }
 
 func (s *Service) saveSources(

@@ -150,8 +150,10 @@ func (all *Retractions) jobThatRan(id string) string {
 }
 
 func (all *Retractions) mayKnow(r *state.Retraction) bool {
-	owner, _, _ := prov.ParseProjectFileID(r.Entity)
-	if user := all.caller.Owner(); user != "" && (user == r.By || user == owner) {
+	owner, _, isOfProject := prov.ParseProjectFileID(r.Entity)
+	user := all.caller.Owner()
+	isOnePerson := user != "" || !all.guard.IsGuest(all.caller) // the owner of consort dev has no name
+	if isOnePerson && (user == r.By || isOfProject && user == owner) {
 		return true
 	}
 

@@ -14,7 +14,6 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
-	"consort/shared/prov"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
 	"consort/shared/uws"
@@ -190,26 +189,6 @@ func mayHaveOverwrittenInput(d *definition.Definition, j *state.Job, spec *state
 	return slices.ContainsFunc(spec.GetInputs(), func(in *command.Input) bool {
 		return d.MayTakeOutputPath(in.Name, cmp.Or(in.FileName, in.Url), values)
 	})
-}
-
-// retracted returns the identifiers of the retracted files among a job's inputs. An error is only logged, because the
-// job exists already.
-func (s *Service) retracted(job string, inputs []*command.Input) []string {
-	if len(inputs) == 0 {
-		return nil
-	}
-	var found []string
-	err := s.cfg.State.View(func(v *state.View) (err error) {
-		found, err = v.RetractedInputs(inputs)
-		return err
-	})
-	if err != nil {
-		s.cfg.Logger.Warn("cannot check whether a job's inputs are retracted", "job", job, "error", err)
-	}
-	for i, local := range found {
-		found[i] = prov.QName{Prefix: "ent", Local: local}.String()
-	}
-	return found
 }
 
 // reuse creates a job that has the results of an earlier one; it returns nil if there is none.

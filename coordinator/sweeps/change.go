@@ -212,6 +212,7 @@ func (s *Service) checkRetry(ctx context.Context, n *saving) (doubts []string, e
 	}
 	owner := s.cfg.Guard.ActingFor(record.Owner)
 	c := &rowChecker{jobs: s.cfg.Jobs, caller: owner, published: n.published, plan: n.plan, existing: record.Id}
+	c.allowsRetracted = true // a retry repeats rows that were accepted; its notes have a warning
 	if c.secrets, err = s.readSecrets(n.plan); err != nil {
 		return nil, err
 	}

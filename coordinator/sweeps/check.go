@@ -27,6 +27,8 @@ type rowChecker struct {
 	secrets   map[string][]string
 	existing  string // id of the sweep; empty for a new one
 
+	allowsRetracted bool
+
 	doubts     []string
 	hasChecked bool
 }
@@ -78,6 +80,7 @@ func (c *rowChecker) checkRow(ctx context.Context, r *planRow) ([]definition.Pro
 	}
 	maps.Copy(request.Parameters, c.secrets)
 	request.For, request.Late, request.UploadsByHash = c.existing, c.existing != "", true
+	request.AllowsRetracted = c.allowsRetracted
 	problems := c.missing(r)
 	if c.plan.Split != nil {
 		request.Late = true // its rows name a job that may be replaced

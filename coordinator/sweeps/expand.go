@@ -32,6 +32,8 @@ type expansion struct {
 
 	old   *Sheet // nil for a new sweep
 	split split
+
+	allowsRetracted bool
 }
 
 func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, error) {

@@ -143,6 +143,7 @@ func (s *Service) submit(
 	if old != nil && r.Key != "" && r.Key == old.plan.Key && !r.DryRun && repeats == nil {
 		return s.repeated(ctx, p, old, &m.change)
 	}
+	e.allowsRetracted = r.AllowRetracted || repeats != nil // nobody can be asked about rows that follow a job
 	if err := e.checkRows(ctx, m, published); err != nil {
 		return nil, err
 	}
@@ -247,6 +248,7 @@ func (e *expansion) checkRows(ctx context.Context, m *merger, published *definit
 		return errTooManyRows(len(m.next.Rows))
 	}
 	c := &rowChecker{jobs: e.service.cfg.Jobs, caller: e.caller, published: published, plan: m.next, secrets: e.secrets}
+	c.allowsRetracted = e.allowsRetracted
 	rows := m.rowsToCheck()
 	if m.asked.Split.isPending() {
 		c.plan, rows = m.asked, []int{0}

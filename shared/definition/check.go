@@ -24,6 +24,8 @@ type Problem struct {
 	Hidden bool `json:"-"`
 	// Repeated is set if several values were given where only one is allowed.
 	Repeated bool `json:"-"`
+	// Retracted is set if the value is a retracted file, which the user can allow.
+	Retracted bool `json:"-"`
 }
 
 // Error returns the problem in one line.

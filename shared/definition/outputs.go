@@ -184,6 +184,9 @@ func (m *matcher) match(o *Output, patterns []string, isGlob bool, found *Match)
 	return err
 }
 
+// NoFile is the LeftOut.Why of a special file. Stored notes have this text.
+const NoFile = "it is a pipe, a socket or a device"
+
 func (found *Match) leaveOut(p, why string) { found.LeftOut = append(found.LeftOut, LeftOut{p, why}) }
 
 // skipMatch reports whether a path that an output matches is not the code's work. It names those that a user expects.
@@ -304,7 +307,7 @@ func (m *matcher) addFile(c candidate, found *Match) {
 	case c.info.IsDir():
 		found.leaveOut(c.path, "it is a symbolic link to a directory")
 	case !c.info.Mode().IsRegular():
-		found.leaveOut(c.path, "it is a pipe, a socket or a device")
+		found.leaveOut(c.path, NoFile)
 	case !m.canRead(c):
 		found.leaveOut(c.path, unreadable)
 	default:

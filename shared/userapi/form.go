@@ -42,6 +42,9 @@ func newForm(s *Submission) (*form, error) {
 	if !s.Draft {
 		fields = append(fields, Field{"PHASE", "RUN"})
 	}
+	if s.AllowRetracted {
+		fields = append(fields, Field{AllowRetractedField, "true"})
+	}
 	if s.Reuse {
 		fields = append(fields, Field{"REUSE", "true"})
 	}

@@ -24,6 +24,8 @@ type ChangeJob struct {
 	// RUNID (the label), EXECUTIONDURATION (seconds), DESTRUCTION, NOTIFY, PRIORITY, RUNSITE, AVOIDSITE,
 	// RESOURCE_AFTER and RESOURCE_MORE_MEMORY.
 	Settings Fields `json:"settings,omitempty"`
+	// Without allowRetracted, a retracted input is refused.
+	AllowRetracted bool `json:"allowRetracted,omitempty"`
 }
 
 // RepeatJob is the body of POST /api/v1/jobs/{id}/repeat. The new job has the values and settings of the old one,

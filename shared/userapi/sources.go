@@ -46,6 +46,8 @@ type ProducedFile struct {
 type StoredSources struct {
 	ID       string   `json:"id"`                 // for the field SCRIPT-SOURCES of a new job, or for a sweep's sources
 	Warnings []string `json:"warnings,omitempty"` // about retracted files
+
+	Retracted []string `json:"retracted,omitempty"` // the paths of all these files, as in folder.list
 }
 
 // SourcesField is the field of UWS with a StoredSources.ID. No parameter can have this name.

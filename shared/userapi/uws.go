@@ -63,8 +63,13 @@ type Submission struct {
 	// Settings can have every setting. One that is given here replaces its field above.
 	Settings setting.Values
 
+	AllowRetracted bool // otherwise a retracted input is refused
+
 	Transfer UploadOptions // for large files
 }
+
+// AllowRetractedField is the field of UWS for Submission.AllowRetracted. No parameter can have this name.
+const AllowRetractedField = "ALLOW-RETRACTED"
 
 // Submitted is the response to a Submission.
 type Submitted struct {

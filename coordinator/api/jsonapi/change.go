@@ -101,7 +101,7 @@ func (h *Handlers) jobRequest(ref string, r userapi.ChangeJob, files []jobs.Uplo
 	if err := setting.CheckFields(r.Settings); err != nil {
 		return jobs.Request{}, httperror.BadRequest(err.Error())
 	}
-	asked := jobs.Request{Parameters: h.valuesFor(ref, r.Values), Uploads: files}
+	asked := jobs.Request{Parameters: h.valuesFor(ref, r.Values), Uploads: files, AllowsRetracted: r.AllowRetracted}
 	asked.Values, asked.Unreadable = readSettings(r.Settings)
 	return asked, nil
 }

@@ -92,7 +92,7 @@ func hasField(d *definition.Definition, name string) bool {
 
 // withFields adds fields of UWS to the values and settings of a request.
 func withFields(r userapi.ChangeJob, fields []userapi.Field) userapi.ChangeJob {
-	all := userapi.ChangeJob{Values: userapi.Fields{}, Settings: userapi.Fields{}}
+	all := userapi.ChangeJob{Values: userapi.Fields{}, Settings: userapi.Fields{}, AllowRetracted: r.AllowRetracted}
 	maps.Copy(all.Values, r.Values)
 	maps.Copy(all.Settings, r.Settings)
 	for _, f := range fields {

@@ -56,6 +56,8 @@ func requestSchema(d *definition.Definition) schema {
 		"settings":   settingsSchema(),
 		"run":        schema{"type": "boolean", "default": false},
 		"reuse":      schema{"type": "boolean", "default": false},
+
+		"allowRetracted": schema{"type": "boolean", "default": false},
 	})
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	return withTexts(s, "title", d.Title, "description", d.Description)

@@ -122,6 +122,7 @@ func (h *Handlers) answerTrial(c *fiber.Ctx, published *definitions.Published, t
 	if err != nil {
 		return err
 	}
+	r.AllowsRetracted = true                  // the answer has a warning
 	isStored := published.Record.Digest != "" // else it is a script, whose rows are checked later
 	doubts, err := h.Jobs.Check(request.Context(c), p, published, r, isStored)
 	if err != nil {

@@ -59,7 +59,7 @@ func (h *Handlers) create(
 	if r.Run, err = shallRun(form, ref); err != nil {
 		return target{}, err
 	}
-	if r.Reuse, err = takeReuse(form); err != nil {
+	if r.Reuse, err = takeSwitch(form, "REUSE"); err != nil {
 		return target{}, err
 	}
 	if r.Sources, _, err = form.Take(userapi.SourcesField); err != nil {
@@ -117,17 +117,17 @@ func warn(c *fiber.Ctx, text string) {
 	c.Response().Header.Add(userapi.WarningHeader, strings.ReplaceAll(url.PathEscape(text), "%20", " "))
 }
 
-// takeReuse reads REUSE. If it is true, the job uses the results of an earlier job with the same request.
-func takeReuse(f *request.Form) (bool, error) {
-	text, given, err := f.Take("REUSE")
+// takeSwitch reads a field that is true or false.
+func takeSwitch(f *request.Form, name string) (bool, error) {
+	text, given, err := f.Take(name)
 	if err != nil || !given {
 		return false, err
 	}
-	reuse, err := value.ParseBoolean(text)
+	isOn, err := value.ParseBoolean(text)
 	if err != nil {
-		return false, httperror.BadRequest("REUSE " + err.Error())
+		return false, httperror.BadRequest(name + " " + err.Error())
 	}
-	return reuse, nil
+	return isOn, nil
 }
 
 // linkEarlierJob adds a link to a completed job with the same request, if there is one.
@@ -176,5 +176,6 @@ func takeJobRequest(f *request.Form) (jobs.Request, error) {
 	if err != nil {
 		return r, httperror.BadRequest(err.Error())
 	}
-	return jobs.Request{Parameters: f.Values, Uploads: f.Files, Values: settings}, nil
+	isAllowed, err := takeSwitch(f, userapi.AllowRetractedField)
+	return jobs.Request{Parameters: f.Values, Uploads: f.Files, Values: settings, AllowsRetracted: isAllowed}, err
 }

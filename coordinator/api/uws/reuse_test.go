@@ -67,6 +67,7 @@ func TestRetracted(t *testing.T) {
 			Body: strings.NewReader(`{"entity":"` + entity + `",` + body + `}`),
 		}))
 	}
+	const allow = userapi.AllowRetractedField
 	warning := `<` + w.URL + `/provsap?ID=` + url.QueryEscape(entity) + `>; rel="` + userapi.RelRetracted + `"`
 	warned := func(a *coordtest.Answer) bool {
 		t.Helper()
@@ -79,20 +80,23 @@ func TestRetracted(t *testing.T) {
 		want := map[string]string{"text=same": done, "input=" + input: made}
 		for _, given := range []string{"text=same", "input=" + input} {
 			name, value, _ := strings.Cut(given, "=")
-			a := w.Post("/rest/probe", name, value, "PHASE", "RUN")
+			if retracted && name == "input" {
+				w.status(400, w.Post("/rest/probe", name, value, "PHASE", "RUN"))
+			}
+			a := w.Post("/rest/probe", name, value, "PHASE", "RUN", allow, "true")
 			if warned(a) != (retracted && name == "input") {
 				t.Errorf("retracted %v, %s: %s", retracted, given, a.Header)
 			}
 			if offered := earlierJob(a); (offered == want[given]) == retracted {
 				t.Errorf("retracted %v, %s: offered %q", retracted, given, offered)
 			}
-			again := w.status(303, w.Post("/rest/probe", name, value, "PHASE", "RUN", "REUSE", "true"))
+			again := w.status(303, w.Post("/rest/probe", name, value, "PHASE", "RUN", "REUSE", "true", allow, "true"))
 			reused := w.View(again.Header.Get("Location"))
 			if (reused.ReusedFrom == "") != retracted {
 				t.Errorf("retracted %v, %s: %+v", retracted, given, reused)
 			}
 		}
-		if draft := w.Create("probe"); warned(w.Post(draft+"/parameters", "input", input)) != retracted {
+		if draft := w.Create("probe"); warned(w.Post(draft+"/parameters", "input", input, allow, "true")) != retracted {
 			t.Errorf("retracted %v: the change of a draft says otherwise", retracted)
 		}
 		if retracted {

@@ -30,6 +30,7 @@ import (
 //	NAME.file            the name of a file that the user has chosen but not sent yet
 //	form.key, form.from  idempotency key, and the job that is run again
 //	form.do              the button, if it is not Run: search, count, try, enter for the Enter key, or one of edit.go
+//	form.retracted       is set if the user allows retracted inputs
 //	form.user            who opened the form; empty for anonymous
 
 // answers are what a form contains, as the user entered it.
@@ -76,6 +77,7 @@ func (f *codeForm) read(form *request.Form) *answers {
 		}
 	}
 	a.request = f.request(a)
+	a.request.AllowsRetracted = form.TakeAll("form.retracted") != nil
 	return a
 }
 

@@ -21,18 +21,19 @@ import (
 type formPage struct {
 	Budgets, LowBudgets []string // what is left of those against which the job counts
 
-	Title, Description string
-	CodesURL, Action   string
-	Preview            string // address that answers with the parts that depend on the values
-	Key, User          string
-	HasExample         bool
-	BesidesExample     string // what the user must add to the examples
-	IsSent             bool   // the fields have what the user has sent
-	Earlier            *earlierJob
-	Problems           []formProblem
-	Inputs             []inputField
-	Ref, CheckURL      string // of the code, and where the script sends the sizes of files
-	FolderInput        string // name of an input for the hint about folders; "": no hint
+	Title, Description            string
+	CodesURL, Action              string
+	Preview                       string // address that answers with the parts that depend on the values
+	Key, User                     string
+	HasExample                    bool
+	HasRetracted, AllowsRetracted bool
+	BesidesExample                string // what the user must add to the examples
+	IsSent                        bool   // the fields have what the user has sent
+	Earlier                       *earlierJob
+	Problems                      []formProblem
+	Inputs                        []inputField
+	Ref, CheckURL                 string // of the code, and where the script sends the sizes of files
+	FolderInput                   string // name of an input for the hint about folders; "": no hint
 	parameterFields
 	AdvancedOpen bool
 	Label        field
@@ -117,8 +118,10 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 			p.Budgets = append(p.Budgets, page.Sentence(b.Text))
 		}
 	}
+	p.AllowsRetracted = a.request.AllowsRetracted
 	errors := map[string]string{}
 	for _, problem := range problems {
+		p.HasRetracted = p.HasRetracted || problem.Retracted
 		errors[strings.ToLower(problem.Name)] += sentence(problem)
 	}
 

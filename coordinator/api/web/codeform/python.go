@@ -16,7 +16,7 @@ import (
 // the client itself, which shared/python/src/consort/_code.py has.
 var pythonReserved = strings.Fields(`False None True and as assert async await break class continue def del elif else
 	except finally for from global if import in is lambda nonlocal not or pass raise return try while with yield
-	name each rows params settings replace reuse columns keep pair parallel max_failures`)
+	name each rows params settings replace reuse allow_retracted columns keep pair parallel max_failures`)
 
 var (
 	pythonName = lazyregexp.New(`^[A-Za-z_]\w*$`)

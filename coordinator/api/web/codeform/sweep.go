@@ -93,7 +93,7 @@ type submit struct {
 func (f *codeForm) newSubmit(a *answers) *submit {
 	s := &submit{notes: slices.Clone(a.table.notes), SubmitSweep: userapi.SubmitSweep{
 		Name: a.name, Definition: f.ref, Replace: a.replace, Values: maps.Clone(a.request.Parameters),
-		Settings: map[string][]string{}, Files: map[string]userapi.SweepFile{},
+		Settings: map[string][]string{}, Files: map[string]userapi.SweepFile{}, AllowRetracted: a.request.AllowsRetracted,
 	}}
 	if s.Replace { // else the sweep keeps its version
 		s.Definition = f.published.Record.Ref()
