@@ -30,7 +30,7 @@ func (o Outcome) String() string {
 		BackedUp:  "the job's outputs replaced existing files; the previous versions were saved as",
 		MovedAway: "outputs of an earlier run that this job did not write again were moved to",
 		Leftover:  "these older files are next to the job's outputs, but the job neither received nor wrote them",
-		Removed:   "outputs of earlier jobs that the script removed or renamed were moved to",
+		Removed:   "files that the script removed or renamed were moved to",
 		KeptChanged: "these datasets or databases were changed after their download, so their missing files were not " +
 			"restored; to get the job's version, move them away and repeat the command",
 	}[o]

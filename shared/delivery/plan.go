@@ -14,7 +14,7 @@ type Given struct {
 	IsDir  bool
 	// Earlier has the SHA-256 of what the tasks of the same array have delivered there. These are no edits of the user.
 	Earlier []string
-	// IsRemovable means that an earlier job has produced the content, and that this job has removed it.
+	// IsRemovable means that the job has removed the file, and that the copy here may follow.
 	IsRemovable bool
 	// IsRoutine means that an earlier job has written the content, and that this job has completed.
 	IsRoutine bool

@@ -19,6 +19,8 @@ type Row struct {
 	// IsAtSite selects the agent's format, definition.RowMark. Such a directory never counts as delivered, because a
 	// job can have several attempts.
 	IsAtSite bool
+	// IsIncomplete means that the directory does not get all outputs of the job.
+	IsIncomplete bool
 }
 
 const rowFile = definition.ReservedDir + "-row.json"
@@ -31,6 +33,8 @@ type RowFolder struct {
 
 	// HasMetadata is false if the client that has fetched the files left out the hidden files of Zarr stores.
 	HasMetadata bool `json:"hasMetadata,omitempty"`
+	// IsIncomplete is that of the Row, so that a repeated command fails too.
+	IsIncomplete bool `json:"isIncomplete,omitempty"`
 }
 
 // ReadRowFolder reads the client's marker. It returns the zero value for any other directory.
@@ -95,7 +99,7 @@ func (row *Row) begin(d *Delivery) (isDelivered bool, _ error) {
 
 // finish writes the marker with the job.
 func (row *Row) finish(d *Delivery) error {
-	marker := RowFolder{Sweep: row.Sweep, Job: d.Job, Files: map[string]string{}, HasMetadata: true}
+	marker := RowFolder{Sweep: row.Sweep, Job: d.Job, Files: map[string]string{}, HasMetadata: true, IsIncomplete: row.IsIncomplete}
 	maps.Copy(marker.Files, row.read(d.Dir).Files) // a file can be withheld this time, such as one behind a new link
 	for _, f := range d.Files {
 		marker.Files[filepath.FromSlash(f.Path)] = f.SHA256

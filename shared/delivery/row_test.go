@@ -12,9 +12,9 @@ func TestRowMarkersKeepTheirFormats(t *testing.T) {
 		row                   Row
 		file, begun, finished string
 	}{
-		{Row{"s1", true}, ".consort-job", "unfinished s1\n", "j1 s1\n"},
+		{Row{Sweep: "s1", IsAtSite: true}, ".consort-job", "unfinished s1\n", "j1 s1\n"},
 		{
-			Row{"s1", false}, ".consort-row.json", `{"sweep":"s1","job":"","files":null}`,
+			Row{Sweep: "s1", IsAtSite: false}, ".consort-row.json", `{"sweep":"s1","job":"","files":null}`,
 			`{"sweep":"s1","job":"j1","files":{"out":"aa"},"hasMetadata":true}`,
 		},
 	} {
@@ -32,7 +32,7 @@ func TestRowMarkersKeepTheirFormats(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(d.Dir, "out"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		other := Row{"s2", c.row.IsAtSite}
+		other := Row{Sweep: "s2", IsAtSite: c.row.IsAtSite}
 		if err := other.Check(d.Dir); !errors.Is(err, ErrForeign) {
 			t.Errorf("%s: another sweep gets %v, want a refusal", c.file, err)
 		}

@@ -52,7 +52,8 @@ parameter = [{ name = "clip", type = "double", default = 3 }, { name = "bands", 
 		"--label=", "--priority=0", "-p", "resource_cores=4")
 	check(func(j *userapi.Job) { j.Inputs = j.Inputs[1:] }, "-f", "curves=@"+a)
 
-	newer := w.bob.want(0, "does not have them: bands", "job submit mine -p key=hush --like", first)
+	w.bob.want(1, "--unset bands", "job submit mine -p key=hush --like", first)
+	newer := w.bob.ok("job submit mine -p key=hush --unset bands --like", first)
 	w.bob.want(0, "mine 2\n", "job get", newer)
 	w.bob.want(1, "key is secret", "job submit --like", newer)
 	w.bob.want(2, "no such parameter", "job submit --unset clap --like", first)

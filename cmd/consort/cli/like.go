@@ -60,8 +60,17 @@ func (a *App) addEarlierJob(
 		}
 		return nil, &advice{fmt.Errorf("parameter %s is secret, so it cannot be copied from the earlier job", name), hint}
 	}
+	isValue := func(name string) bool { return r.Old.ParameterOfValue(name) != nil || r.Old.Input(name) != nil }
+	if slices.ContainsFunc(again.Dropped, isValue) {
+		return nil, &advice{
+			fmt.Errorf("%s does not have these values of the earlier job: %s", s.Definition, strings.Join(again.Dropped, ", ")),
+			fmt.Sprintf("To run without them: consort job submit %s --like %s --unset %s", s.Definition, job.ID,
+				strings.Join(again.Dropped, " --unset ")),
+		}
+	}
 	if len(again.Dropped) > 0 {
-		a.notify("Warning: these values of the earlier job are left out, because %s does not have them: %s", s.Definition, strings.Join(again.Dropped, ", "))
+		a.notify("Warning: these resources are fixed in %s, so they differ from those of the earlier job: %s",
+			s.Definition, strings.Join(again.Dropped, ", "))
 	}
 	s.Sources = again.Sources
 	return r.New, s.AddFields(again.Fields)

@@ -114,7 +114,7 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 
 		lacksStart := f.allParts && epoch == 0 && chunk.Epoch > 1
 		if lacksStart || epoch != 0 && chunk.Epoch != epoch {
-			from := logFlags{attempt: epoch, offset: offset, allParts: f.allParts}
+			from := logFlags{attempt: epoch, offset: offset, allParts: f.allParts, onGap: f.onGap}
 			if err := a.catchUp(ctx, c, id, stream, from, chunk.Epoch, out); err != nil {
 				return err
 			}
@@ -139,8 +139,10 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 
 		empty := len(chunk.Data) == 0
 		if empty && (chunk.Complete || !f.follow) {
-			if f.follow && offset > siteapi.MaxLog/2 {
-				a.warnOfCutLog(ctx, c, id, epoch, stream, f)
+			if (f.follow || f.onGap != nil) && offset > siteapi.MaxLog/2 {
+				f.attempt = epoch
+				f.offset = offset
+				return a.checkCutLog(ctx, c, id, stream, f)
 			}
 			return nil
 		}
@@ -163,7 +165,7 @@ func (a *App) catchUp(ctx context.Context, c *userapi.Client, id, stream string,
 
 	var followed userapi.Attempt
 	for _, t := range attempts {
-		rest := logFlags{attempt: t.Epoch}
+		rest := logFlags{attempt: t.Epoch, onGap: from.onGap}
 		if t.Epoch == from.attempt {
 			followed = t
 			rest.offset = from.offset
@@ -198,21 +200,23 @@ func (a *App) reportGap(f logFlags, format string, args ...any) {
 	a.notify(format, args...)
 }
 
-// warnOfCutLog is for a log that was followed: the stored log has other offsets after its cut than the growing one.
-func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, epoch uint64, stream string, f logFlags) {
+// checkCutLog reports a gap if f.offset is not the end of the whole log: the stored log has other offsets after its cut
+// than the growing one.
+func (a *App) checkCutLog(ctx context.Context, c *userapi.Client, id, stream string, f logFlags) error {
 	job, err := c.Job(ctx, id)
 	if err != nil {
-		return
+		return err
 	}
-	i := slices.IndexFunc(job.Attempts, func(t userapi.Attempt) bool { return t.Epoch == epoch })
+	i := slices.IndexFunc(job.Attempts, func(t userapi.Attempt) bool { return t.Epoch == f.attempt })
 	if i < 0 {
-		return
+		return nil
 	}
 	for _, l := range job.Attempts[i].Logs {
-		if l.Name == stream && l.FullSize > l.Size {
+		if l.Name == stream && l.FullSize > max(l.Size, f.offset) {
 			a.reportGap(f, "(this log has %s and was truncated, so lines may be missing above; to see both the start "+
 				"and the end of the log, run the command without -f)",
 				bytesText(l.FullSize))
 		}
 	}
+	return nil
 }

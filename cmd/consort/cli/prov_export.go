@@ -272,7 +272,7 @@ func (a *App) writeDocument(ctx context.Context, c *userapi.Client, parameters u
 		a.insist("Warning: %s", warning)
 	}
 	if err == nil && !complete {
-		a.notify("Warning: the document is incomplete, because it is larger than the server's limit. Use a smaller --depth.")
+		return errors.New("the document is incomplete, because it is larger than the server's limit; use a smaller --depth")
 	}
 	return err
 }

@@ -18,7 +18,8 @@ import (
 type rerunFlags struct {
 	secrets []string
 	timeout string
-	wait    bool
+
+	wait, allowRetracted bool
 }
 
 func (a *App) provRerunCommand() *cobra.Command {
@@ -42,6 +43,7 @@ for "consort job wait".`,
 	flags.StringArrayVarP(&f.secrets, "param", "p", nil, "give a secret parameter, `NAME=VALUE`; repeatable")
 	flags.BoolVarP(&f.wait, "wait", "w", false, "wait until the job has ended, and compare the outputs")
 	flags.StringVar(&f.timeout, "timeout", "", "with --wait: stop waiting after this `time`, such as 10m")
+	flags.BoolVar(&f.allowRetracted, allowRetractedFlag, false, allowRetractedHelp)
 	addSettingFlags(cmd)
 	return cmd
 }
@@ -70,7 +72,7 @@ func (a *App) rerun(cmd *cobra.Command, text string, f *rerunFlags) error {
 		return err
 	}
 
-	s := &userapi.Submission{Settings: settings, Key: ids.NewKey()}
+	s := &userapi.Submission{Settings: settings, Key: ids.NewKey(), AllowRetracted: f.allowRetracted}
 	if err := addSecrets(cmd, job, f.secrets, s); err != nil {
 		return err
 	}

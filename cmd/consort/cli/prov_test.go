@@ -197,7 +197,7 @@ func TestExport(t *testing.T) {
 			"PROV-TURTLE of consort:" + fold + "/folded\n", "", "DEPTH=3&DESCRIPTIONS=2&DIRECTION=BOTH", ""},
 		{"export " + fold + "/result --format n", "PROV-N of consort:" + fold + "/folded\n", "", "DIRECTION=BACK", ""},
 		{"export " + fold + " --back", "PROV-JSON of job:" + fold + "\n", "", "DIRECTION=BACK", ""},
-		{"export " + fold + " --depth all --format xml --to x.xml", "x.xml\n", "x.xml", "DEPTH=ALL", "is incomplete"},
+		{"export " + fold + " --format xml --to x.xml", "x.xml\n", "x.xml", "DEPTH=1", ""},
 		{"export " + fold + " --format rocrate --data", fold + ".crate.zip\n", fold + ".crate.zip", "DATA=1", ""},
 		{"graph " + fold, fold + ".svg\n", fold + ".svg", "ATTRIBUTES=0", ""},
 		{"graph " + fold + "/plot --to a.PNG --attributes", "a.PNG\n", "a.PNG", "ATTRIBUTES=1", ""},
@@ -223,6 +223,9 @@ func TestExport(t *testing.T) {
 		if o := w.run(strings.Fields("prov " + c.args + " --replace")...); o.status != 0 {
 			t.Errorf("%s: %+v", c.args, o)
 		}
+	}
+	if o := w.run("prov", "export", fold, "--depth", "all"); o.status != exitFailure || !strings.Contains(o.err, "is incomplete") {
+		t.Errorf("export of a document that the server has cut: got %+v, want a failure", o)
 	}
 	for args, says := range map[string]string{
 		"export --format pdf": "json", "export --data": "rocrate", "export --depth deep": "all",

@@ -85,7 +85,8 @@ result's id. The path of each file is printed on standard output.
 
 Every file is checked against its SHA-256. After an interruption, run the same command again: it continues where it
 stopped. Existing files are only replaced with --replace, which moves them to .consort-replaced. Files keep their names;
-if a name has to be changed, a message says so.
+if a name has to be changed, a message says so. If a job has failed and lacks some results, the command downloads the
+others and then fails, unless you name them.
 
 A folder result appears under its name only when it is complete, and is never merged with an existing directory. If a
 directory with that name has different content, --replace moves the whole directory to .consort-replaced.
@@ -135,6 +136,9 @@ func (a *App) getResults(cmd *cobra.Command, c *userapi.Client, f *getFlags, nam
 			return nil
 		}
 		wanted, lacks[i] = withoutGone(job, wanted)
+		if job.Incomplete && len(names) == 0 {
+			lacks[i] = errors.Join(lacks[i], fmt.Errorf("job %s ended as %s, so some of its results are missing", job.ID, job.Phase))
+		}
 		d.meter.expect(wanted)
 
 		dir := f.dir

@@ -81,7 +81,7 @@ func TestRoundTripsOfSweepResults(t *testing.T) {
 			var out bytes.Buffer
 			app := &App{Out: &out, Err: io.Discard, Getenv: func(string) string { return "" }}
 			start := time.Now()
-			err := app.getSweepResults(t.Context(), c, "s", nil, nil, &getFlags{dir: dir})
+			err := app.getSweepResults(t.Context(), c, "s", nil, nil, &getFlags{dir: dir}, false)
 			if trips := int(time.Since(start).Seconds()); err != nil || trips > limit {
 				t.Errorf("call %d: %d round trips and error %v, want at most %d and none", call+1, trips, err, limit)
 			}

@@ -55,7 +55,8 @@ type scriptRun struct {
 	ignored      ignoredFiles
 	acceptsLarge bool // the user has seen the size of the upload, and has agreed
 
-	keepsRows bool // a sweep gets a new version, because of changed files that no row has read
+	keepsRows  bool // a sweep gets a new version, because of changed files that no row has read
+	hasNewRows bool // see checkNewRows
 
 	staysPlain bool // the script is not sealed
 
@@ -65,7 +66,10 @@ type scriptRun struct {
 	record        *history.Record
 
 	stdout           *streams.Output // nil unless standard output can be an output of the job
+	pipeFault        string          // see watchPipe
 	hasWarnedOfInput bool
+
+	ownRetracted []string // see checkRetracted
 
 	sbatchWords      []string
 	printsSlurmID    bool
@@ -113,7 +117,7 @@ there. With --chdir, the job runs in a directory at the site, and nothing is cop
 "consort sbatch".
 
 The command exits with the script's exit status, or 128 + n after signal n. For a sweep, it uses the first row that
-failed. The status is 125 if the script did not finish, whatever the cause.`
+failed. The status is 125 if the script did not finish, whatever the cause, or if you did not get all its outputs.`
 
 func (a *App) newScriptRun() *scriptRun {
 	r := &scriptRun{scriptServer: scriptServer{App: a}}
@@ -150,6 +154,7 @@ func (r *scriptRun) addFlags() {
 	flags.BoolVar(&r.update, "update-packages", false, "use the newest versions that the dependency list allows")
 	flags.BoolVarP(&r.yes, "yes", "y", false, "upload large files without asking")
 	flags.BoolVar(&r.resend, "resend", false, "upload all files again, if the server has lost some")
+	flags.BoolVar(&f.allowRetracted, allowRetractedFlag, false, allowRetractedHelp)
 	flags.BoolVar(&r.detach, "detach", false, "print the id, and do not wait")
 	flags.StringVar(&r.attach, "attach", "", "follow a `job` or sweep that was started on this machine, and "+
 		"download its files")
@@ -283,7 +288,11 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 		start = r.runSweep
 	}
 	for {
-		if err := start(ctx); !errors.Is(err, errScriptChanged) {
+		err := start(ctx)
+		if err == nil {
+			return r.checkInput()
+		}
+		if !errors.Is(err, errScriptChanged) {
 			return err
 		}
 	}
@@ -291,6 +300,7 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 
 func (r *scriptRun) readSettings() (err error) {
 	r.job = userapi.Submission{Reuse: r.flags.reuse, Key: cmp.Or(r.flags.key, ids.NewKey())}
+	r.job.AllowRetracted = r.flags.allowRetracted
 	for _, kind := range definition.ResourceKinds {
 		if flag := r.cmd.Flags().Lookup(kind.Key); flag.Changed {
 			r.job.Fields = append(r.job.Fields, userapi.Field{Name: kind.Field(), Value: flag.Value.String()})
@@ -356,7 +366,9 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	r.record = r.script.Origin.Record
 	r.followRenames(r.record)
 	r.forgetContinuedOutput()
-	r.warnOfUnusedInput()
+	if err := r.checkInput(); err != nil {
+		return err
+	}
 	if err := r.applySlurmOptions(ctx); err != nil {
 		return err
 	}

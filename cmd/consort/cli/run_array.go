@@ -27,10 +27,10 @@ func (a *App) arrayNames() memory {
 
 // conflicts has the warnings about tasks that disagree.
 var conflicts = map[delivery.Conflict]fileTopic{
-	delivery.Contested: warningTopic("several tasks have written different versions of these files (or you have, " +
+	delivery.Contested: lossTopic("several tasks have written different versions of these files (or you have, " +
 		"between two submissions), and all versions are kept (each task has its own copy of the project; tasks share " +
 		"files only with --chdir)"),
-	delivery.Layout: warningTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
+	delivery.Layout: lossTopic("a Zarr store may have wrong values, because several tasks wrote their chunks for " +
 		"different versions of its metadata (create the store before you submit the array, or use --chdir)"),
 	delivery.Doubt: warningTopic("one task has changed these files, and you get its version, but the site has not " +
 		"recorded whether another task has written the old content again"),
@@ -38,13 +38,13 @@ var conflicts = map[delivery.Conflict]fileTopic{
 
 var displacedVersions = fileTopic{text: "The versions of the other tasks were saved as", isWarning: true}
 
-var incompleteStore = warningTopic("a Zarr store is incomplete, because the array received these files but no task " +
+var incompleteStore = lossTopic("a Zarr store is incomplete, because the array received these files but no task " +
 	"returned them (copy them from your project, or run all tasks with --again)")
 
 // fetchTasks is fetchRows for these sweeps.
 func (f *scriptFiles) fetchTasks(ctx context.Context, rows []userapi.SweepRow) (ends []error, err error) {
 	tasks := make([]receive.Task, len(rows))
-	isPending := f.asked.Fetch != nil
+	isPending := f.asked.Fetch != nil || f.origin.HasLosses
 	for i, row := range rows {
 		isDone := f.origin.InPlace != "" || f.origin.HasTask(row.Name, row.Job)
 		tasks[i] = receive.Task{Name: row.Name, IsExpired: row.Expired}

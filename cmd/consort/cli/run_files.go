@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -12,8 +13,12 @@ import (
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
+	"consort/shared/definition"
 	"consort/shared/delivery"
+	"consort/shared/filelist"
+	"consort/shared/lazyregexp"
 	"consort/shared/script"
+	"consort/shared/siteapi"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -36,11 +41,34 @@ type fileTopic struct {
 	text      string
 	isWarning bool // the line is printed even with --quiet
 	isFact    bool // the line is printed only for paths that are new to the user
+	isLoss    bool // the user does not get these outputs, so the command fails
 }
 
 func factTopic(text string) fileTopic { return fileTopic{text: "Warning: " + text, isFact: true} }
 
 func warningTopic(text string) fileTopic { return fileTopic{text: "Warning: " + text, isWarning: true} }
+
+func lossTopic(text string) fileTopic {
+	return fileTopic{text: "Warning: " + text, isWarning: true, isLoss: true}
+}
+
+// errIncomplete is the error of a command whose jobs have completed, but whose user has not got their results.
+var errIncomplete = errors.New("the results are incomplete")
+
+// checkLosses fails if outputs are missing or wrong. finish has said why.
+func (f *scriptFiles) checkLosses() error {
+	var paths []string
+	for topic := range f.said {
+		if topic.isLoss {
+			paths = append(paths, f.said[topic]...)
+		}
+	}
+	if paths == nil {
+		return nil
+	}
+	slices.Sort(paths)
+	return fmt.Errorf("%w; see the messages about %s", errIncomplete, safeLine(project.Some(slices.Compact(paths))))
+}
 
 func (f *scriptFiles) say(topic fileTopic, local string) {
 	f.mu.Lock()
@@ -89,7 +117,9 @@ func (a *App) insist(format string, args ...any) {
 func topicOf(o delivery.Outcome) fileTopic {
 	text := o.String()
 	switch o {
-	case delivery.BesideEdited, delivery.BesideProtected, delivery.KeptChanged:
+	case delivery.BesideEdited, delivery.BesideProtected:
+		return lossTopic(text)
+	case delivery.KeptChanged:
 		return warningTopic(text)
 	case delivery.Leftover:
 		return factTopic(text)
@@ -111,14 +141,20 @@ func (f *scriptFiles) fetch(ctx context.Context, job *userapi.Job, dir string) e
 	return err
 }
 
+// valuesBeside matches the other name of a values.json. Jobs that run at once all write that file, and each job keeps
+// its own values as a result.
+var valuesBeside = lazyregexp.New(`^values\.j\w+(-\d+)?\.json$`)
+
 func (f *scriptFiles) sayReport(report receive.Report) {
 	for outcome, paths := range report.Paths {
 		for _, p := range paths {
-			f.say(topicOf(outcome), p)
+			topic := topicOf(outcome)
+			topic.isLoss = topic.isLoss && !valuesBeside.MatchString(filepath.Base(p))
+			f.say(topic, p)
 		}
 	}
 	for _, w := range report.Withheld {
-		f.say(fileTopic{text: "Not downloaded, because " + w.Why, isWarning: true}, w.Local)
+		f.say(fileTopic{text: "Not downloaded, because " + w.Why, isWarning: true, isLoss: w.IsLoss()}, w.Local)
 	}
 
 	f.mu.Lock()
@@ -130,9 +166,18 @@ func (f *scriptFiles) sayReport(report receive.Report) {
 	}
 }
 
+// isAboutLoss reports whether a note of a job names outputs that are not hidden, and that the site has not collected.
+// A pipe or a socket has no content to lose.
+func (f *scriptFiles) isAboutLoss(note string) bool {
+	if strings.HasPrefix(note, siteapi.LeftOutNotePrefix+definition.NoFile) {
+		return false
+	}
+	return slices.ContainsFunc(leftOutBy(note, f.origin), func(p string) bool { return !filelist.IsHiddenOutput(p) })
+}
+
 // list returns the outputs of a job, with names that are possible in dir.
 func (f *scriptFiles) list(ctx context.Context, job *userapi.Job, dir string) (receive.Outputs, error) {
-	out := receive.Outputs{Job: job}
+	out := receive.Outputs{Job: job, IsIncomplete: slices.ContainsFunc(job.Notes, f.isAboutLoss)}
 	if err := checkIDAsName(job.ID); err != nil || len(job.Results) == 0 {
 		return out, err
 	}

@@ -48,6 +48,8 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 				f.mayFillGap = nil // the result fills it, and a job that prints without end would never show anything
 				f.onGap = func() { r.noteGap(origin, !hasEnded.Load()) }
 				f.onRestart = file.Rewind
+			} else if stream == "stdout" && r.isData(to) {
+				r.watchPipe(&f, job)
 			}
 			if stream == "stderr" && isTerminal(to) && origin.InPlace == "" {
 				out, closeOut = withOwnPaths(out, closeOut, origin)
@@ -107,6 +109,17 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 	}
 	startLogs()
 	return logs.Wait()
+}
+
+// watchPipe sets pipeFault if the log differs from the job's output. A pipe cannot be completed or rewound.
+func (r *scriptRun) watchPipe(f *logFlags, job *userapi.Job) {
+	f.onGap = func() { r.pipeFault = "a part of the job's standard output is missing, because the log was too long" }
+	f.onRestart = func() error {
+		if job.MaxParts == 0 && r.printed.Size > 0 {
+			r.pipeFault = "the job was started again, so standard output also has what its first attempt printed"
+		}
+		return nil
+	}
 }
 
 // withOwnPaths makes a traceback name the user's files.

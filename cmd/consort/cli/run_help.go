@@ -24,7 +24,7 @@ var runOptions = []optionGroup{
 	{"Long jobs", "checkpoint max-parts"},
 	{"Your personal site", "module conda partition account qos constraint chdir array sbatch"},
 	{"Scheduling", "after priority avoid-site"},
-	{"Managing the job", "label run-id notify destruction reuse key abort-on-exit"},
+	{"Managing the job", "label run-id notify destruction reuse key allow-retracted abort-on-exit"},
 }
 
 // helpWidth is the column at which the descriptions of grouped options wrap.

@@ -35,7 +35,7 @@ func (a *App) openHistory(dir string, paths ...string) *history.Record {
 // unrecordedOptions are secret, or apply to one invocation only.
 var unrecordedOptions = []string{
 	"token", "output", "quiet", "detach", "key", "replace", "only-failed", "again", "update-packages", "resend",
-	"with-ignored", "without-ignored", "no-ignored",
+	"with-ignored", "without-ignored", "no-ignored", allowRetractedFlag,
 }
 
 func (r *scriptRun) typedOptions() (options []history.Option) {

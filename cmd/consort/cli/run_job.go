@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"slices"
@@ -28,6 +29,9 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	if err := r.makeProject(ctx); err != nil {
 		return err
 	}
+	if err := r.checkAwaited(); err != nil {
+		return err
+	}
 	if err := r.checkSites(ctx); err != nil {
 		return err
 	}
@@ -35,7 +39,11 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	err := r.send(ctx, func() (err error) {
 		ctx, stop := r.submitContext(ctx)
 		defer stop()
-		made, err = r.sameKeyedJob(r.c.Submit(ctx, r.job))
+		made, err = r.c.Submit(ctx, r.job)
+		if httpStatus(err) == http.StatusConflict && r.flags.key != "" {
+			return &advice{err, "To run the command with today's files, give another --key. If only files have changed " +
+				"that the job does not need, such as its own outputs, always leave them out with --without."}
+		}
 		if userapi.IsTemporary(err) || ctx.Err() != nil {
 			return explainSubmitError(err, &r.job, "")
 		}
@@ -107,7 +115,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	id := job.ID
 	r.connectStdout(origin)
 	err := r.follow(ctx, job, origin)
-	r.warnOfUnusedInput()
+	inputErr := r.checkInput()
 	if ctx.Err() != nil {
 		var stop func()
 		ctx, stop, err = r.offerAbort(ctx, "job "+id, func(ctx context.Context) error {
@@ -141,11 +149,15 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 		r.settleSubmission(job, origin, len(back.withheld) > 0)
 	}
 	back.finish(ctx)
-	r.forgetOutputWithoutInput(origin)
+	if inputErr != nil || r.hasWarnedOfInput {
+		r.forgetStdout(origin)
+	}
 	if err != nil {
 		return adviseAttaching(err, attachWords(id, origin))
 	}
-	r.warnOfIncompleteOutput(job, origin)
+	if origin.SharesStdout {
+		r.insist(sharedOutput, safeLine(origin.Stdout))
+	}
 	for _, warning := range origin.RemovalWarnings(job) {
 		r.insist("Warning: %s", warning)
 	}
@@ -164,6 +176,11 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	r.warnOfUnbuiltEdits(ctx, job, origin)
 	r.warnOfMissingGit(job, origin)
 	r.explainFailure(ifFailed(job), origin)
+
+	losses := cmp.Or(inputErr, r.checkStdout(job, origin), back.checkLosses(), back.checkCollected(job), r.checkRetractedReads(origin))
+	if job.Phase == string(uws.Completed) {
+		return losses
+	}
 	if r.python != nil && job.Phase != string(uws.Archived) { // Python reports a failure of the script itself
 		return nil
 	}
@@ -171,6 +188,17 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 		return &advice{endOfScript(job), adviceAfterParts(job, origin)}
 	}
 	return endOfScript(job)
+}
+
+// checkCollected fails if the site has not collected some outputs. The job's notes have said which.
+func (f *scriptFiles) checkCollected(job *userapi.Job) error {
+	if i := slices.IndexFunc(job.Notes, f.isAboutLoss); i >= 0 {
+		return &advice{
+			fmt.Errorf("%w: %s", errIncomplete, safeLine(job.Notes[i])),
+			"The other files have arrived. If you do not need these paths, let the script remove them before it ends.",
+		}
+	}
+	return nil
 }
 
 // settleSubmission decides what a later --attach will do for a job whose files have arrived.

@@ -1,18 +1,12 @@
 package cli
 
 import (
-	"errors"
-	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"consort/shared/atomicfile"
 	"consort/shared/filelist"
-	"consort/shared/userapi"
 )
 
 // memory is a directory in which this machine notes what it has submitted, with one file for each subject. A lost note
@@ -24,10 +18,6 @@ type memory struct {
 
 func (r *scriptRun) signedSweeps() memory {
 	return memory{filepath.Join(r.asked.StateDir, "signed-sweeps"), 400 * 24 * time.Hour}
-}
-
-func (r *scriptRun) keyedJobs() memory {
-	return memory{filepath.Join(r.asked.StateDir, "keyed-jobs"), 30 * 24 * time.Hour}
 }
 
 // savedTables has the names of sweeps, by the SHA-256 of the tables that this machine has downloaded.
@@ -69,31 +59,3 @@ func (m memory) write(subject, text string) {
 
 // versionOf is the subject of signedSweeps.
 func (r *scriptRun) versionOf(digest string) string { return r.asked.Sweep + " " + digest }
-
-// sameKeyedJob takes the response to a submission. If --key is refused only because data elsewhere in the project have
-// changed, such as the job's own outputs, it returns the job that the key has created.
-func (r *scriptRun) sameKeyedJob(made userapi.Submitted, err error) (userapi.Submitted, error) {
-	if r.flags.key == "" || len(r.script.SecretValues) > 0 {
-		return made, err
-	}
-	d := r.project.Bundle.Definition
-	subject := fmt.Sprintln(r.federation, r.script.Essentials(), d.Run.Environment, d.Lock.All())
-	r.cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Name != "detach" && f.Name != "quiet" {
-			subject += fmt.Sprintln(f.Name, f.Value)
-		}
-	})
-	if err == nil {
-		r.keyedJobs().write(subject, made.ID)
-	}
-
-	problem, isRefused := errors.AsType[*userapi.Problem](err)
-	earlier := r.keyedJobs().read(subject)
-	if !isRefused || problem.Status != http.StatusConflict || earlier == "" {
-		return made, err
-	}
-	r.insist("Warning: this --key was already used for job %s, so no new job is created. Some project files have "+
-		"changed since that job received them, and the job does not get those changes.", earlier)
-	r.script.Origin.HasOtherFiles = true
-	return userapi.Submitted{ID: earlier}, nil
-}

@@ -92,18 +92,26 @@ var quotedPath = lazyregexp.New(`"(?:[^"\\]|\\.)*"`)
 // links to directories, such as ck/latest.
 func lostCheckpoints(job *userapi.Job, origin *receive.Origin) (lost []string) {
 	for _, note := range job.Notes {
-		if !strings.HasPrefix(note, siteapi.LeftOutNotePrefix) {
-			continue
-		}
-		for _, quoted := range quotedPath.FindAllString(note, -1) {
-			stored, err := strconv.Unquote(quoted)
-			p := script.ResultPath(origin.Directory, stored)
-			if err == nil && (strings.HasPrefix(note, siteapi.LinkNotePrefix) || origin.Checkpoints.Cover(p)) {
+		for _, p := range leftOutBy(note, origin) {
+			if strings.HasPrefix(note, siteapi.LinkNotePrefix) || origin.Checkpoints.Cover(p) {
 				lost = append(lost, p)
 			}
 		}
 	}
 	return lost
+}
+
+// leftOutBy returns the outputs that a note of a job names as not collected.
+func leftOutBy(note string, origin *receive.Origin) (paths []string) {
+	if !strings.HasPrefix(note, siteapi.LeftOutNotePrefix) {
+		return nil
+	}
+	for _, quoted := range quotedPath.FindAllString(note, -1) {
+		if stored, err := strconv.Unquote(quoted); err == nil {
+			paths = append(paths, script.ResultPath(origin.Directory, stored))
+		}
+	}
+	return paths
 }
 
 // doubtsOfParts returns the doubts about earlier parts, because the results build on the files of these parts.

@@ -48,6 +48,8 @@ type pythonAnswer struct {
 	Where   string   `json:"where,omitempty"` // see userapi.SweepChange
 	Options []string `json:"options"`         // all that a call can have
 
+	HasOtherRows bool `json:"hasOtherRows,omitempty"` // the sweep has rows of other calls, and Where cannot leave them out
+
 	Error   string           `json:"error,omitempty"`
 	Kind    string           `json:"kind,omitempty"` // see kindOfError
 	Problem *userapi.Problem `json:"problem,omitempty"`
@@ -87,6 +89,8 @@ func kindOfError(err error) string {
 	switch {
 	case errors.Is(err, errFilesNotReady):
 		return "later"
+	case errors.Is(err, errIncomplete):
+		return "incomplete"
 	case exitStatus(err) == exitUsage:
 		return "usage"
 	case userapi.IsTemporary(err):

@@ -57,7 +57,9 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 	if err == nil {
 		origin.FinishSweep()
 	}
+	losses := back.checkLosses()
 	if origin.IsArray && (r.attach == "" || r.asked.Results == "") {
+		origin.HasLosses = losses != nil
 		origin.KeepForAttach()
 	}
 	back.finish(ctx)
@@ -75,11 +77,11 @@ func (r *scriptRun) finishRows(ctx context.Context, change *userapi.SweepChange,
 		r.markDelivered(change.Sweep.ID)
 	}
 	if r.python != nil { // Python reports the failed rows itself
-		return nil
+		return losses
 	}
 	if cmp.Or(ends...) == nil {
 		r.news.Say(news.Aside("Show the sweep's table with: consort sweep table " + name))
-		return nil
+		return losses
 	}
 
 	r.explainFailure(back.firstFailed, origin)
@@ -165,7 +167,7 @@ func (f *scriptFiles) nameOtherRows(isOfRow map[string]bool) {
 func (f *scriptFiles) fetchRow(ctx context.Context, row userapi.SweepRow, dir string) (*userapi.Job, error) {
 	known := delivery.ReadRowFolder(dir)
 	isFetched := known.IsWhole(dir, row.Job)
-	isDone := isFetched && known.HasMetadata && f.origin.Fetch == nil
+	isDone := isFetched && known.HasMetadata && !known.IsIncomplete && f.origin.Fetch == nil
 	if isDone && row.Phase == string(uws.Completed) {
 		return summaryOf(row), nil
 	}
@@ -193,7 +195,7 @@ func hasEnded(job *userapi.Job) bool { return job.ID != "" && uws.Phase(job.Phas
 // jobOfRow returns the job of a row or a task, once the server has its files. Messages call the row by a local path.
 func (f *scriptFiles) jobOfRow(ctx context.Context, row userapi.SweepRow, isFetched bool, local string) (*userapi.Job, error) {
 	if row.Expired && !isFetched {
-		f.say(warningTopic("the files of these rows have expired"), local)
+		f.say(lossTopic("the files of these rows have expired (--again runs all rows again)"), local)
 	}
 	if row.Job == "" || row.Expired {
 		return summaryOf(row), nil
@@ -216,6 +218,7 @@ func (f *scriptFiles) sayNotes(job *userapi.Job, dir string) {
 			topic = warningTopic(`more rows have files that were kept or moved ("consort job get JOB" says where)`)
 		}
 		f.mu.Unlock()
+		topic.isLoss = f.isAboutLoss(note)
 		f.say(topic, dir)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/script"
+	"consort/shared/userapi"
 )
 
 // A script is sealed, so that its crate can leave out the names of private files. Sealing changes the digest, so a script
@@ -41,7 +42,7 @@ func (r *scriptRun) isStored(ctx context.Context, b *definition.Bundle) (bool, e
 	}
 
 	isStored, err := r.c.HasScript(ctx, ids.ScriptName(scope.Owner, b.Definition.Name), b.Digest)
-	if isLastingRefusal(err) { // the submission reports what matters
+	if httpStatus(err) != 0 && !userapi.IsTemporary(err) { // the submission reports what matters
 		return false, nil
 	}
 	return isStored, err

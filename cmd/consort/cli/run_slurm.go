@@ -64,11 +64,6 @@ func (r *scriptRun) applySlurmOptions(ctx context.Context) error {
 		return usageError(r.cmd, "--key cannot be used with --chdir, because a job that runs in place may start "+
 			"only once, and cannot be submitted twice")
 	}
-	if r.job.Settings.After != nil && s.Account.InPlace == nil && len(s.References()) == 0 {
-		r.news.Notef("Warning: the job gets a copy of the project as it is now, without the outputs of the jobs that " +
-			"it waits for. To pass files between jobs, run all of them with --chdir, or name the files as " +
-			"consort:JOB/files.")
-	}
 	if s.Array == nil {
 		return r.checkSingleJob()
 	}

@@ -3,7 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
+	"consort/cmd/consort/cli/receive"
+	"consort/shared/script"
+	"consort/shared/shellword"
 	"consort/shared/userapi"
 )
 
@@ -20,22 +25,52 @@ func (r *scriptRun) storeSources(ctx context.Context) error {
 	r.prepareStep(ctx)
 
 	stored, err := r.c.StoreSources(ctx, r.job.Definition, sources)
-	if isLastingRefusal(err) {
-		r.news.Warnf("Warning: the provenance will not record which commit and jobs the uploaded files come from: %v", err)
-		return nil
-	}
 	if err != nil {
 		return err
 	}
-
 	r.job.Sources = stored.ID
+	return r.checkRetracted(stored)
+}
+
+const (
+	allowRetractedFlag = "allow-retracted"
+	allowRetractedHelp = "run even if an input was retracted"
+)
+
+// checkRetracted fails if the job would get a retracted file. The script that has written such a file can run again to
+// replace it; see checkRetractedReads.
+func (r *scriptRun) checkRetracted(stored *userapi.StoredSources) error {
+	origin := &r.script.Origin
+	var others []string
+	r.ownRetracted = nil
+	for _, name := range stored.Retracted {
+		p := script.ResultPath(origin.Directory, name)
+		if r.asked.Sweep == "" && r.record.IsOldOutput(origin.Local(p), origin.Step) {
+			r.ownRetracted = append(r.ownRetracted, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+
+	if others != nil && !r.job.AllowRetracted {
+		return &advice{
+			errors.New(strings.Join(stored.Warnings, "; ")),
+			fmt.Sprintf("Nothing was started. Replace or delete such files, or leave them out, as with --without %s. "+
+				"To use them all the same, add --%s.", shellword.Quote(others[0]), allowRetractedFlag),
+		}
+	}
 	for _, warning := range stored.Warnings {
 		r.news.Warnf("Warning: %s", warning)
 	}
 	return nil
 }
 
-func isLastingRefusal(err error) bool {
-	_, isRefused := errors.AsType[*userapi.Problem](err)
-	return isRefused && !userapi.IsTemporary(err)
+// checkRetractedReads fails if a script has continued from its own retracted output.
+func (r *scriptRun) checkRetractedReads(origin *receive.Origin) error {
+	for _, p := range r.ownRetracted {
+		if origin.Step.Inputs.Files[origin.Local(p)].Access == script.Read && !r.job.AllowRetracted {
+			return fmt.Errorf("the job has read the retracted file %s; repeat the command with --without %s", p, shellword.Quote(p))
+		}
+	}
+	return nil
 }

@@ -1,6 +1,11 @@
 package cli
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -90,25 +95,36 @@ func (r *scriptRun) noteGap(origin *receive.Origin, isRunning bool) {
 	origin.Stream.HasGap = true
 }
 
-// warnOfUnusedInput can be called again, because the program before a pipe may be slow to start.
-func (r *scriptRun) warnOfUnusedInput() {
+// checkInput fails if data wait on standard input that the job does not get. It is called again when the job has ended,
+// because the program before a pipe may be slow to start.
+func (r *scriptRun) checkInput() error {
 	isUsed := r.script == nil || r.script.Stdin() != "" || r.flags.rows == "-" || r.isSbatch
-	if isUsed || r.hasWarnedOfInput || !streams.HasInput(r.In) {
-		return
+	if isUsed || r.hasWarnedOfInput {
+		return nil
+	}
+	hasInput, isCertain := streams.HasInput(r.In)
+	if !hasInput {
+		return nil
+	}
+
+	text := "Save the input as a file in the project, and write: consort run SCRIPT <FILE"
+	if r.script.IsStdinExcluded() {
+		text = "Its file is left out by --without, or by " + project.OptionsFile + "."
+	} else if r.script.IsStdinInProject() {
+		text = "For this kind of job, write: consort run sh -c 'COMMAND <FILE'"
+	}
+	err := errors.New("standard input is not passed to the script")
+	if isCertain {
+		return &advice{err, text + "\nIf the script needs no input, add <" + os.DevNull + " to the command."}
 	}
 	r.hasWarnedOfInput = true
-	advice := "Save the input as a file in the project, and write: consort run SCRIPT <FILE"
-	if r.script.IsStdinExcluded() {
-		advice = "Its file is left out by --without, or by " + project.OptionsFile + "."
-	} else if r.script.IsStdinInProject() {
-		advice = "For this kind of job, write: consort run sh -c 'COMMAND <FILE'"
-	}
-	r.insist("Warning: standard input is not passed to the script. %s", advice)
+	r.insist("Warning: %v. %s", err, text)
+	return nil
 }
 
-// forgetOutputWithoutInput keeps "consort status" from vouching for the output of a job that has lacked its input.
-func (r *scriptRun) forgetOutputWithoutInput(origin *receive.Origin) {
-	if !r.hasWarnedOfInput || origin.Stdout == "" {
+// forgetStdout keeps "consort status" from vouching for the output of a job that has lacked its input.
+func (r *scriptRun) forgetStdout(origin *receive.Origin) {
+	if origin.Stdout == "" {
 		return
 	}
 	r.record.Add(origin.Step)
@@ -143,16 +159,28 @@ func isAboutCutStdout(job *userapi.Job, note string) bool {
 	})
 }
 
-func (r *scriptRun) warnOfIncompleteOutput(job *userapi.Job, origin *receive.Origin) {
-	if origin.SharesStdout {
-		r.insist(sharedOutput, safeLine(origin.Stdout))
-	}
+// isData reports whether a program or a file takes standard output. Together with the messages, it is only a log.
+func (r *scriptRun) isData(to io.Writer) bool {
+	info := streams.Stat(to)
+	isLog := r.isSbatch || r.output == jsonFormat || os.SameFile(info, streams.Stat(r.Err))
+	return !isLog && info != nil && info.Mode()&fs.ModeCharDevice == 0
+}
+
+// checkStdout fails unless the file or the pipe has exactly what the job has printed.
+func (r *scriptRun) checkStdout(job *userapi.Job, origin *receive.Origin) error {
 	switch {
 	case origin.LacksStdout:
-		r.insist("Warning: %s does not have the job's whole standard output. Complete it with: consort run --attach %s",
-			origin.Stdout, attachWords(job.ID, origin))
+		return &advice{
+			fmt.Errorf("%s does not have the job's whole standard output", origin.Stdout),
+			"Complete it with: consort run --attach " + attachWords(job.ID, origin),
+		}
 	case origin.Stream != nil && origin.Stream.HasGap:
-		r.insist("Warning: a part of the job's standard output is missing in %s, because the log was too long.",
-			origin.Stdout)
+		return fmt.Errorf("a part of the job's standard output is missing in %s, because the log was too long", origin.Stdout)
+	case r.pipeFault != "":
+		return &advice{
+			errors.New(r.pipeFault),
+			"Write the output into a file of the project: consort run sh -c 'COMMAND >FILE'",
+		}
 	}
+	return nil
 }

@@ -187,6 +187,9 @@ func (r *scriptRun) makeNextVersion(
 	}
 
 	changes := r.script.Compare(folder, r.flags.replace)
+	if r.hasNewRows {
+		return r.renewForNewRows(ctx, earlier, folder, changes)
+	}
 	if !r.flags.replace {
 		verdict, err := r.script.AskRows(ctx, r.c, old, folder, changes)
 		switch {
@@ -213,14 +216,46 @@ func (r *scriptRun) makeNextVersion(
 	if r.flags.replace && aside != nil && r.script.HasExtraFiles() { // its own rules would add these files too
 		isSame = false
 	}
-	if isSame && aside != nil {
-		r.news.Insistf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
-			"--only-failed: %s", project.Some(aside))
-	}
 	if isSame || !r.flags.replace {
 		return changes.Edits, nil
 	}
 	return r.renew(ctx, earlier, folder)
+}
+
+// checkNewRows begins the command again if it would add rows to a version whose copy of the project is outdated. Only
+// the server knows which rows are new.
+func (r *scriptRun) checkNewRows(ctx context.Context, request userapi.SubmitSweep) error {
+	if r.script.Outdated == nil {
+		return nil
+	}
+	request.DryRun = true
+	trial, err := r.c.SubmitSweep(ctx, request)
+	if err != nil {
+		return err
+	}
+	if trial.New > 0 {
+		r.hasNewRows = true
+		r.onlyFailed = false // the user has not given it, or the files would be today's
+		return errScriptChanged
+	}
+	r.script.WarnOfOutdated()
+	return nil
+}
+
+// renewForNewRows gives new rows today's files. The other rows stay if the project has only got new files. Otherwise it
+// returns the changes, which stop the command.
+func (r *scriptRun) renewForNewRows(ctx context.Context, earlier *definition.Bundle, folder script.Folder, changes ownscript.Changes) ([]string, error) {
+	differing, err := r.renew(ctx, earlier, folder)
+	if err != nil {
+		return nil, err
+	}
+	others := r.changesBesideFiles(earlier)
+	isEdited := changes.HasMoreThanLogs() || others != nil && !isRefinement(others, earlier)
+	if isEdited || r.isOthersSweep || r.flags.replace {
+		return differing, nil
+	}
+	r.keepRows(differing)
+	return nil, nil
 }
 
 // renew makes a version with today's files and defaults, and returns the files that differ.
@@ -258,15 +293,20 @@ func (r *scriptRun) tryToKeepRows(ctx context.Context, earlier *definition.Bundl
 		return err
 	}
 
-	r.keepsRows = true
-	r.onlyFailed = true
 	r.news.Say(news.Detail("No row has read these changed files, so the completed rows stay, and other rows get the "+
 		"new versions"), unread.All()...)
-	if added := slices.DeleteFunc(differing, unread.Has); len(added) > 0 {
+	r.keepRows(slices.DeleteFunc(differing, unread.Has))
+	return nil
+}
+
+// keepRows acts like --only-failed. added has the files that the stored rows have not got.
+func (r *scriptRun) keepRows(added []string) {
+	r.keepsRows = true
+	r.onlyFailed = true
+	if len(added) > 0 {
 		r.news.Insistf("Warning: the completed rows have run without these files, which other rows get; if the script "+
 			"looks for them, add --again: %s", project.Some(added))
 	}
-	return nil
 }
 
 // changesBesideFiles names what differs between the definition and an earlier version, except for their folders.
@@ -317,6 +357,9 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	if isRefined := r.onlyFailed && !r.cmd.Flags().Changed("only-failed"); (isKnown || isRefined || r.again && err == nil) && r.account.InPlace == nil {
 		outdated, err = r.outdatedRows(ctx)
 	}
+	if err == nil {
+		err = r.checkAwaited()
+	}
 	if err == nil && (!isKnown || r.flags.dryRun) { // to fetch results needs no site
 		err = r.checkSites(ctx)
 	}
@@ -327,18 +370,23 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	err = r.send(ctx, func() (err error) {
 		ctx, stop := r.submitContext(ctx)
 		defer stop()
-		change, err = r.c.SubmitSweep(ctx, userapi.SubmitSweep{
+		request := userapi.SubmitSweep{
 			Name: r.asked.Sweep, Definition: r.job.Definition, Each: r.script.Rows.Each, Rows: r.script.Rows.Table,
 			Files: r.script.RowFiles(), Values: fieldValues(r.job.Fields), Settings: userapi.SettingTexts(r.job.Settings),
 			Replace: r.flags.replace, OnlyFailed: r.onlyFailed, Reuse: r.flags.reuse, Key: r.flags.key,
 			SweepLimits: readLimitFlags(r.cmd), Outdated: outdated, Sources: r.job.Sources,
-			OnlySlurmArray: r.needsSlurmArray(),
-		})
+			OnlySlurmArray: r.needsSlurmArray(), AllowRetracted: r.job.AllowRetracted,
+		}
+		if err := r.checkNewRows(ctx, request); err != nil {
+			return err
+		}
+		change, err = r.c.SubmitSweep(ctx, request)
 		return err
 	})
 	if err != nil {
 		return err
 	} else if r.flags.dryRun {
+		r.script.WarnOfOutdated()
 		r.notify("This command would submit %s to the sweep. Nothing was created.", countRows(r.script.Rows.Len()))
 		return nil
 	}
@@ -385,6 +433,7 @@ func (r *scriptRun) runSweep(ctx context.Context) error {
 	case r.python != nil:
 		r.python.answer.Sweep = change.Sweep.ID
 		r.python.answer.Where = change.Where
+		r.python.answer.HasOtherRows = change.Where == "" && !change.RowsFollow && change.Sweep.Counts.Rows > r.script.Rows.Len()
 		return r.leaveToPython(change.Sweep.ID)
 	case !r.detach:
 		return r.finishRows(ctx, change, origin)

@@ -25,7 +25,7 @@ type submitFlags struct {
 	key, timeout, like, dir    string
 	unset                      []string
 	wait, draft, reuse, dryRun bool
-	partial                    bool
+	partial, allowRetracted    bool
 }
 
 func (a *App) submitCommand() *cobra.Command {
@@ -109,6 +109,7 @@ func (f *submitFlags) add(cmd *cobra.Command) {
 	flags.BoolVarP(&f.wait, "wait", "w", false, "wait until the job has ended; the exit status is as for \"job wait\"")
 	flags.StringVar(&f.timeout, "timeout", "", "with --wait: stop waiting after this `time`, such as 10m")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "create nothing: check the job, and show which sites could run it")
+	flags.BoolVar(&f.allowRetracted, allowRetractedFlag, false, allowRetractedHelp)
 	flags.BoolVar(&f.reuse, "reuse", false, "reuse the results of an identical completed job, if there is one")
 }
 
@@ -119,6 +120,7 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		return err
 	}
 	s := userapi.Submission{Definition: name, Settings: settings, Draft: f.draft, Reuse: f.reuse, Key: f.key}
+	s.AllowRetracted = f.allowRetracted
 	if s.Key == "" {
 		s.Key = ids.NewKey()
 	}
@@ -282,8 +284,7 @@ func (f *submitFlags) allowMissingRows(cmd *cobra.Command) error {
 	return err
 }
 
-// warnAboutJob prints a warning for each doubtful value and retracted input. The job runs anyway: it may be a test of
-// that input.
+// warnAboutJob prints a warning for each doubtful value, and each retracted input that the user has allowed.
 func (a *App) warnAboutJob(made *userapi.Submitted) {
 	a.warnAll(made.Warnings)
 	for _, entity := range made.Retracted {

@@ -14,9 +14,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli/project"
 	"consort/shared/atomicfile"
 	"consort/shared/config"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 func addWhereFlag(cmd *cobra.Command, where *[]string) {
@@ -31,9 +33,10 @@ var tableFormats = map[string]string{
 
 func (a *App) sweepTableCommand() *cobra.Command {
 	var (
-		q   userapi.TableQuery
-		to  string
-		cmd *cobra.Command
+		q       userapi.TableQuery
+		to      string
+		partial bool
+		cmd     *cobra.Command
 	)
 	cmd = a.sweepAction("table NAME", "Get the table of a sweep",
 		`Print a sweep's table as CSV, or write it to a file. It has one line for each row: the row's name, the values that
@@ -44,7 +47,8 @@ columns in any format.
 --where selects rows by any of these columns; numbers are compared by their value. Put < and > in quotes. With several
 conditions, all must be true.
 
---stack RESULT concatenates the tables that the rows produced as that result, with the row's name as the first column.`,
+--stack RESULT concatenates the tables that the rows produced as that result, with the row's name as the first column.
+It fails if a row lacks that result, unless you add --partial.`,
 		`  consort sweep table scan
   consort sweep table scan --to scan.fits --where phase=COMPLETED
   consort sweep table nights --stack catalogue --to all.ecsv`, 1,
@@ -63,14 +67,50 @@ conditions, all must be true.
 			case isForPerson:
 				return a.printShortTable(ctx, c, args[0], q)
 			}
+			if q.Stack != "" && !partial {
+				if err := checkStack(ctx, c, args[0], q); err != nil {
+					return err
+				}
+			}
 			return a.getTable(ctx, c, args[0], q, config.ExpandHome(to))
 		})
 	cmd.Flags().StringVar(&to, "to", "", "write to this `file`; its extension chooses the format: .csv, .ecsv, "+
 		".vot or .fits")
 	cmd.Flags().StringVar(&q.Stack, "stack", "", "concatenate the tables that the rows produced as this `result`")
+	cmd.Flags().BoolVar(&partial, "partial", false, "with --stack: leave out the rows that lack the result")
 	cmd.Flags().StringSliceVar(&q.Columns, "columns", nil, "only the columns with these `names`, separated by commas")
 	addWhereFlag(cmd, &q.Where)
 	return cmd
+}
+
+// checkStack fails if a stacked table would lack some rows.
+func checkStack(ctx context.Context, c *userapi.Client, name string, q userapi.TableQuery) error {
+	var lacking []string
+	rows := 0
+	for row, err := range c.SweepRows(ctx, name, q.Where) {
+		if err != nil {
+			return err
+		}
+		rows++
+		if _, why := rowResults(row, []string{q.Stack}); why != "" {
+			lacking = append(lacking, row.Name+" ("+why+")")
+		}
+	}
+	if len(lacking) == rows { // the server says best what is wrong
+		return nil
+	}
+	return missingRowsError(lacking, rows)
+}
+
+// missingRowsError returns nil if no row is lacking.
+func missingRowsError(lacking []string, rows int) error {
+	if lacking == nil {
+		return nil
+	}
+	return &advice{
+		fmt.Errorf("results are missing for %d of %s: %s", len(lacking), countRows(rows), safeLine(project.Some(lacking))),
+		"To continue without these rows, add --partial.",
+	}
 }
 
 func (a *App) printRowsAsJSON(ctx context.Context, c *userapi.Client, name string, where []string) error {
@@ -123,27 +163,30 @@ func (a *App) getTable(ctx context.Context, c *userapi.Client, name string, q us
 
 func (a *App) sweepResultsCommand() *cobra.Command {
 	var (
-		f     getFlags
-		where []string
+		f       getFlags
+		where   []string
+		partial bool
 	)
 	const anyNumber = 1000
 	get := a.sweepAction("get NAME [RESULT...]", "Download the results of all rows",
 		`Download the results of a sweep's completed rows: all results, or those that you name. Each row gets a subdirectory
 with its name, such as out/night-17/catalogue.fits. As with "consort job results get", run the command again to
-continue, or to add the rows that have completed since.`,
+continue, or to add the rows that have completed since. If a row has failed, has not ended or lacks a result, the command
+downloads the other rows and then fails, unless you add --partial.`,
 		`  consort sweep results get nights -d out
   consort sweep results get nights catalogue -d out --where band=r`, anyNumber,
 		func(ctx context.Context, c *userapi.Client, args []string) error {
-			return a.getSweepResults(ctx, c, args[0], args[1:], where, &f)
+			return a.getSweepResults(ctx, c, args[0], args[1:], where, &f, partial)
 		})
 	f.add(get)
 	addWhereFlag(get, &where)
+	get.Flags().BoolVar(&partial, "partial", false, "succeed even if some rows lack their results")
 	return commandGroup("results", "Download the results of a sweep",
 		"Download the files that the rows of a sweep have produced.", get)
 }
 
 func (a *App) getSweepResults(
-	ctx context.Context, c *userapi.Client, name string, results, where []string, f *getFlags,
+	ctx context.Context, c *userapi.Client, name string, results, where []string, f *getFlags, partial bool,
 ) error {
 	s, err := c.Sweep(ctx, name)
 	if err != nil {
@@ -186,20 +229,20 @@ func (a *App) getSweepResults(
 		return err
 	}
 
-	const shown = 5
-	examples := strings.Join(lacking[:min(len(lacking), shown)], ", ")
+	missing := missingRowsError(lacking, len(rows))
 	switch {
 	case len(rows) == 0:
 		return errors.New("no row matches the conditions")
 	case len(lacking) == len(rows):
-		return fmt.Errorf("no row has these results: %s", examples)
-	case len(lacking) > 0:
-		a.notify("Warning: results are missing for %d of %s, such as %s.", len(lacking), countRows(len(rows)), examples)
+		return fmt.Errorf("no row has these results: %s", safeLine(project.Some(lacking)))
+	case missing != nil && partial:
+		a.notify("Warning: %v.", missing)
+		missing = nil
 	}
 	if a.output == jsonFormat {
-		return a.printJSON(files)
+		return errors.Join(a.printJSON(files), missing)
 	}
-	return nil
+	return missing
 }
 
 // plannedRow is a row with its folder and the results to fetch.
@@ -218,7 +261,7 @@ func (a *App) planRows(top string, rows []userapi.SweepRow, results []string) (p
 		messages = nil
 		dir := filepath.Join(top, folders.add("", row.Name))
 		job := &userapi.Job{ID: row.Job, Results: row.Results}
-		wanted, why := rowResults(row, job, results)
+		wanted, why := rowResults(row, results)
 		if _, err := os.Stat(dir); err == nil && len(wanted) == 0 && !row.Expired {
 			messages = append(messages, fmt.Sprintf("Warning: the files in %s do not come from the row's current "+
 				"job, which is %s. They are left over from an earlier job.", dir, row.Phase))
@@ -245,22 +288,25 @@ func (row plannedRow) fetch(ctx context.Context, d *resultDownload) error {
 }
 
 // rowResults returns the named results of a row, or all. If some are missing, it says why.
-func rowResults(row userapi.SweepRow, job *userapi.Job, names []string) (found []userapi.Result, why string) {
+func rowResults(row userapi.SweepRow, names []string) (found []userapi.Result, why string) {
 	switch {
 	case row.Expired:
 		return nil, "its files have expired"
 	case len(row.Results) == 0 && row.LacksPrivate:
 		return nil, "not shared with you"
-	case len(row.Results) == 0:
-		return nil, row.Phase
-	case len(names) == 0:
-		return row.Results, ""
+	case row.Phase != string(uws.Completed):
+		why = row.Phase
 	}
+	if len(names) == 0 {
+		return row.Results, why
+	}
+
+	job := &userapi.Job{Results: row.Results}
 	for _, name := range slices.Compact(slices.Clone(names)) {
 		if r := findResult(job, name); r != nil {
 			found = append(found, *r)
 		} else {
-			why = "it has no result " + name
+			why = cmp.Or(why, "it has no result "+name)
 		}
 	}
 	return found, why

@@ -170,7 +170,7 @@ func (a *App) sweepRequest(
 
 	r := &userapi.SubmitSweep{
 		Name: f.name, Definition: code, Replace: f.replace, Reuse: f.reuse, Key: f.key, Pair: f.pair,
-		SweepLimits: readLimitFlags(cmd),
+		SweepLimits: readLimitFlags(cmd), AllowRetracted: f.allowRetracted,
 	}
 	if r.Each, err = files.readEach(cmd, c, d, f.each); err != nil {
 		return nil, nil, err

@@ -35,7 +35,7 @@ func TestArrayFillsStore(t *testing.T) {
 	u.ok("consort run --attach fill -d ../elsewhere", "!Warning")
 	u.wantStore("../elsewhere/z", want)
 
-	u.ok(`consort run --array 0-1 sh -c 'echo task$SLURM_ARRAY_TASK_ID >z/0' z`, "different versions", "z/0")
+	u.want(125, `consort run --array 0-1 sh -c 'echo task$SLURM_ARRAY_TASK_ID >z/0' z`, "different versions", "z/0")
 }
 
 // TestArrayFillsStoreAtSite replaces the store of an earlier run, and repeats one task with an edited script.
@@ -108,10 +108,10 @@ func TestTasksDisagreeAboutStore(t *testing.T) {
 	u := atDev(t)
 	u.ok("mkdir z; echo int >z/.zarray; echo old >z/0")
 	u.writeArray("[ $i != 0 ] || echo float >z/.zarray; cp z/.zarray z/$i")
-	u.ok("consort run job", "may have wrong values", "or use --chdir): z/.zarray\n")
+	u.want(125, "consort run job", "may have wrong values", "or use --chdir): z/.zarray\n")
 
 	u.writeArray("case $i in 0) rm z/0;; 1) echo half >>z/0;; esac")
-	u.ok("consort run job", "only with --chdir): z/0\n")
+	u.want(125, "consort run job", "only with --chdir): z/0\n")
 }
 
 // TestStoreEditedBeforeOnlyFailed downloads the older tasks again, whose copies have the store from before the edit.
@@ -122,7 +122,7 @@ func TestStoreEditedBeforeOnlyFailed(t *testing.T) {
 	u.want(1, "consort run --name fill job")
 
 	u.ok("echo float >z/.zarray; echo good >z/.zattrs; rm log?")
-	u.ok("consort run --name fill --only-failed job", "may have wrong values")
+	u.want(125, "consort run --name fill --only-failed job", "may have wrong values")
 	u.wantStore("z", ".zarray:float .zattrs:good 0:int 1:float 2:int")
 }
 
@@ -138,14 +138,14 @@ func TestStoreKeepsWorkOfFailedJob(t *testing.T) {
 	u.wantStore("z", want)
 	u.ok("rm plot0; consort run --attach fill", "!Warning")
 	u.wantStore("z", want)
-	u.ok("consort run --attach fill -d ../elsewhere", "store is incomplete", "../elsewhere/z/1")
+	u.want(125, "consort run --attach fill -d ../elsewhere", "store is incomplete", "../elsewhere/z/1")
 }
 
 func TestFetchStoreOfArray(t *testing.T) {
 	u := atDev(t)
 	u.ok("mkdir z; echo meta >z/.zarray; echo old | tee z/{0,1,2}")
 	u.writeArray("mkdir ../y; echo meta >../y/.zarray; echo new | tee z/$i >../y/$i")
-	u.ok("consort run --name fill job", "--fetch ../y")
+	u.want(125, "consort run --name fill job", "--fetch ../y")
 
 	for _, pattern := range []string{"../y", "z/1", "'*'"} {
 		u.ok("consort run --attach fill --fetch "+pattern, "!several tasks")
@@ -213,7 +213,7 @@ assert os.system("consort run sh -c \"python3 db.py c.db job\"") == 0
 db.close()'`)
 	u.ok("python3 db.py c.db", "rows: old job job job end")
 
-	u.ok("mv c.db ~; ln -s ~/c.db .; consort run sh -c 'python3 db.py c.db job'", "Warning: symbolic links")
+	u.want(125, "mv c.db ~; ln -s ~/c.db .; consort run sh -c 'python3 db.py c.db job'", "Warning: symbolic links")
 	u.ok("python3 db.py c.j0*.db", "rows: old job job job job end")
 }
 
@@ -221,7 +221,7 @@ func TestRowRemembersLinkedStore(t *testing.T) {
 	u := atDev(t)
 	const sweep = "consort run --name scan --each a=1 sh job.sh {a}"
 	u.ok("echo 'mkdir z; echo m >z/.zarray; echo chunk >z/0; echo p >plot' >job.sh; " + sweep)
-	u.ok("mv scan/1/z ~/large; ln -s ~/large scan/1/z; rm scan/1/plot; " + sweep)
+	u.want(125, "mv scan/1/z ~/large; ln -s ~/large scan/1/z; rm scan/1/plot; "+sweep, "--fetch z")
 	u.ok("rm scan/1/z; "+sweep+"; cat scan/1/z/0", "chunk")
 }
 

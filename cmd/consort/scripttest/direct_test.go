@@ -69,7 +69,7 @@ var comparisons = []comparison{
 		runs: "$RUN sh job.sh; cp t/A/f read; rm -r t/A",
 	},
 	{name: "unreadable", script: "mkdir d; echo 1 >d/a; chmod 0 d/a d", runs: "$RUN sh job.sh; chmod -R u+rwX d"},
-	{name: "quiet", before: "echo >b", script: "mv b ..", runs: "${RUN:+$RUN -q} sh job.sh", differs: "scripts/b"},
+	{name: "quiet", before: "echo >b", script: "mv b ..", runs: "${RUN:+$RUN -q} sh job.sh"},
 	{name: "store that grows", before: "mkdir -p m.zarr/e; echo >m.zarr/.zgroup", script: "echo >m.zarr/$1", runs: twoRuns},
 	{
 		name: "order by time", runs: twoRuns,
@@ -135,19 +135,22 @@ func TestSameDatasetsAsDirectly(t *testing.T) {
 
 var advised = regexp.MustCompile(`(?m)Download them with: (consort run .*)$`)
 
+// withoutLosses defines a "consort run" that succeeds if outputs are missing, because the comparison finds those.
+const withoutLosses = `run() { consort run "$@" || { status=$?; [ $status = 125 ] || return $status; }; }; `
+
 func (c comparison) check(t *testing.T, u user) {
 	u.T = t
 	play := func(run string) (map[string]string, string) {
 		top := t.TempDir()
 		u.env = append(slices.Clip(u.env), "RUN="+run, "SCRIPT="+c.script, "DIR="+top+"/project/scripts")
-		said := u.ok(`mkdir -p "$DIR"; cd "$DIR"; echo "$SCRIPT" >job.sh; ` + c.before + "\n" + cmp.Or(c.runs, "$RUN sh job.sh"))
+		said := u.ok(withoutLosses + `mkdir -p "$DIR"; cd "$DIR"; echo "$SCRIPT" >job.sh; ` + c.before + "\n" + cmp.Or(c.runs, "$RUN sh job.sh"))
 		for _, m := range advised.FindAllStringSubmatch(said, -1) {
 			u.ok(m[1]+" || [ $? != 125 ]", "!Not downloaded")
 		}
 		return treeOf(t, top), said
 	}
 	direct, _ := play("")
-	through, said := play("consort run")
+	through, said := play("run")
 
 	all := maps.Clone(direct)
 	maps.Copy(all, through)

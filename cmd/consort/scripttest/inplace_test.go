@@ -89,7 +89,7 @@ END`)
 
 	u.ok(`sed -i 's/^\[.*/echo again/' job; consort sbatch -W -a 1-2 --name $(cat ~/id) --only-failed job`, "!changed here after the job was submitted")
 	u.ok("cat logs/*; ls out; consort status", "seed 1\n2 of 2, seed 1\nagain\n1\n2", "job has changed")
-	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all'; sort all*`, "versions are kept (each task has its own copy of the project; tasks share files only with --chdir): all", "1\n2")
+	u.ok(`consort run --array 1,2 sh -c 'echo $SLURM_ARRAY_TASK_ID >>all' || sort all*`, "versions are kept (each task has its own copy of the project; tasks share files only with --chdir): all", "1\n2")
 	u.want(1, "consort sbatch --array 1-x job", "--array=1-x: expected task numbers")
 	u.want(1, "consort sbatch --signal USR1 job", "only at your own site")
 }

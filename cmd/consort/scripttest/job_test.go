@@ -22,12 +22,12 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	END`)
 	const list = `consort run --token-file token --no-ignored --with ~/.config/consort/keys --with extra.dat --without '*.log' \
 		list.sh ../data/x "$PWD/a b.txt" ~/study/data/named /no/such --help '' '{x}'`
-	u.ok(list+"; rm ../data/named",
+	u.want(125, list,
 		"<./a b.txt>", "<./extra.dat>", "<../data/x>", "<./raw>", "!<./raw/", "!<./.", "!<./big.log>", "!/token>", "!/ed25519.pem>",
 		"[../data/x][a b.txt][../data/named][/no/such][--help][][{x}]", "in order", "Uploading 4 of 4 files",
 		"runs at local, with 1 core, 2 GiB of memory and a time limit of 1 h", "Downloaded: ../data/named, empty\n",
 		"outside the project: ../data/other")
-	u.ok("echo '# edited' >>list.sh; "+tried(list)+"; cat empty", "would upload 1 of 5 files", "Paths rewritten", "more\nmore", "!in order")
+	u.ok("rm ../data/named; echo '# edited' >>list.sh; "+tried(list)+" || cat empty", "would upload 1 of 5 files", "Paths rewritten", "more\nmore", "!in order")
 	u.want(125, "truncate -s 101M cube; consort run list.sh", "cube", "--yes", "Nothing was uploaded")
 
 	u.ok(`rm -r ./*; echo old | tee notes kept gone >helper.py; cat >job.sh <<-'END'
@@ -37,7 +37,7 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	END`)
 	job := u.ok("consort run -q --detach job.sh")
 	u.want(7, "echo mine >notes; cd /; consort run --attach "+job,
-		"hidden: .bashrc", "code: helper.py, json.py\n", `stay in your folder: "gone"`, "notes."+job)
+		"hidden: .bashrc", "code: helper.py, json.py\n", "/gone\n", "notes."+job)
 	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", "./kept:new", "./deep/file:new", "./helper.py:old", "!.pyc:")
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Downloaded: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")

@@ -128,9 +128,10 @@ func TestBetweenParts(t *testing.T) {
 	u.ok("cat aborted; consort prov verify "+job, "saved")
 	f.operator.ok("consort site resume rome")
 
+	u.ok("test ! -e gone; echo 1 >gone")
 	job = firstPart("refused")
 	f.operator.ok("rm -r ~/site/state/parts/" + job + "; consort site resume rome")
-	u.want(125, "consort run --attach "+job, "saved", "has not recorded that checkpoint for this job", `"gone"`)
+	u.want(125, "consort run --attach "+job, "saved", "has not recorded that checkpoint for this job", "/gone\n")
 	u.ok("cat refused", "saved")
 	u.ok("consort job home " + job + " -d home && test -s home/note")
 	u.ok("consort job get "+job+"; consort job logs "+job, "per part", "this is the log of part 2")

@@ -26,12 +26,11 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 	u.ok(tried(scan), "another sweep: next/1\n")
 	u.ok(strings.Replace(scan, "run", "run --replace", 1), "new jobs for 2 rows")
 	u.want(125, "echo more >../data/a; "+scan, "has changed: ../data/a\n")
-	u.ok("consort run --without ../data/a --name scan --each n=3 fit.sh {n}; cat scan/3/out",
-		"add --replace to use the new versions: ../data/a\n", "3:flux")
+	u.want(125, "consort run --without ../data/a --name scan --each n=3 fit.sh {n}", "has changed: ../data/a")
 
 	const keyed = "consort run --key k sh -c 'echo >>../all'"
-	u.ok(keyed+"; "+keyed, "this --key was already used for job")
-
+	u.ok(keyed)
+	u.want(125, keyed, "give another --key")
 }
 
 func TestStoredSweepOfThirdRelease(t *testing.T) {

@@ -186,13 +186,13 @@ func (p twoSteps) checkSweeps() {
 
 func (p twoSteps) checkRetractions() {
 	p.alice.ok("consort prov retract "+p.fit+"/files --reason unconverged --yes", p.plot)
-	for _, line := range []string{"prov verify " + p.plot, "prov show " + p.plot, "run -q plot.sh"} {
+	for _, line := range []string{"prov verify " + p.plot, "prov show " + p.plot, "run -q --allow-retracted plot.sh"} {
 		p.alice.ok("consort "+line, "chain.txt is retracted: unconverged")
 	}
 	p.page(coordtest.Alice, "/jobs/"+p.plot, "chain.txt is retracted")
 	p.page(coordtest.Bob, "/jobs/"+p.plot, "!unconverged")
-	p.alice.ok("rm figure.txt; consort run -q plot.sh; rm figure.txt")
-	if job := p.View(p.alice.runStep("--reuse plot.sh")); job.ReusedFrom != "" {
+	p.alice.ok("rm figure.txt; consort run -q --allow-retracted plot.sh; rm figure.txt")
+	if job := p.View(p.alice.runStep("--allow-retracted --reuse plot.sh")); job.ReusedFrom != "" {
 		p.alice.Errorf("job %s was reused although it has read a retracted file, want a new run", job.ReusedFrom)
 	}
 
@@ -201,7 +201,7 @@ func (p twoSteps) checkRetractions() {
 	p.page(coordtest.Alice, "/jobs/"+p.plot, "cloudy")
 	p.page(coordtest.Bob, "/jobs/"+p.plot, "!cloudy")
 	p.alice.ok("consort prov retract unnamed --reason empty --yes", p.fit, "may be unaffected")
-	p.alice.ok("cp raw.txt copy.txt; consort run -q true", "copy.txt has the content of a retracted file: cloudy")
+	p.alice.want(125, "cp raw.txt copy.txt; consort run -q true", "copy.txt has the content of a retracted file: cloudy")
 	p.bob.ok("seq 1000 >raw.txt; consort run -q true", "!cloudy")
 }
 
@@ -211,12 +211,12 @@ func (p twoSteps) checkEndOfJobs() {
 	p.Do(expire)
 	p.alice.until("consort job get " + p.fit + " | grep -q ARCHIVED")
 	p.alice.ok("consort prov lineage raw.txt --forth", p.fit, p.plot)
-	p.alice.ok("consort prov lineage "+p.alice.runStep("plot.sh"), p.fit, "as raw.txt")
+	p.alice.ok("consort prov lineage "+p.alice.runStep("--allow-retracted plot.sh"), p.fit, "as raw.txt")
 
 	p.alice.ok("consort job rm --yes " + p.fit)
 	p.alice.ok("consort prov lineage "+p.plot, "deleted", "!raw.txt")
 	p.alice.ok("consort prov lineage --forth sha256:$(sha256sum <chain.txt | head -c 64) -o json", p.plot)
-	p.alice.ok("consort prov show "+p.alice.runStep("plot.sh"), "the history ends at chain.txt", "unconverged")
+	p.alice.ok("consort prov show "+p.alice.runStep("--allow-retracted plot.sh"), "the history ends at chain.txt", "unconverged")
 	p.alice.ok("consort prov verify "+p.plot, "the history ends at chain.txt")
 	p.alice.ok("consort prov retract --yes --withdraw --reason fine ent:"+p.fit+".r.files", "no longer retracted")
 	p.alice.ok("consort prov retract --yes --reason late ent:"+p.fit+".r.files_x2F_chain.txt", p.plot)
@@ -249,8 +249,8 @@ func (p twoSteps) checkOtherMakers() {
 	u.ok("consort run -q sh -c 'wc hal* >fig'; consort prov retract --yes --reason moon night")
 	u.ok("consort prov cite fig", "which is retracted: moon")
 
-	u.ok("consort run -q --name m --each n=21 sh -c 'seq $0 >out' {n}; consort prov retract --yes --reason odd m/21/out")
-	u.ok("consort prov show "+u.runStep("ls sweep:m/files"), "which is retracted: odd")
+	u.ok("rm night; consort run -q --name m --each n=21 sh -c 'seq $0 >out' {n}; consort prov retract --yes --reason odd m/21/out")
+	u.ok("consort prov show "+u.runStep("--allow-retracted ls sweep:m/files"), "which is retracted: odd")
 }
 
 func TestRowsOfReleasedClientAreInputs(t *testing.T) {

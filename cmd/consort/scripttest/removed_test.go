@@ -11,8 +11,8 @@ func TestRemovedFiles(t *testing.T) {
 	attach := "consort run --attach " + job
 	u.ok(attach+" -d ../elsewhere; test -e made", stay, `"made"`, later, "!were moved")
 
-	u.ok("echo 2 >edited; "+attach+"; test ! -e made",
-		"moved to: .consort-replaced/"+job+"/made\n", stay+`"edited", "own", "z/.zarray", "z/0"`, later, `!"made"`)
+	u.ok("echo 2 >edited; "+attach+"; test ! -e made -a ! -e own -a ! -e z/0",
+		"moved to: .consort-replaced/"+job, stay+`"edited"`, later, `!"made"`)
 	u.ok(attach, "!made")
 	u.ok("consort run sh -c 'echo 1 >made'; "+attach+"; test -e made", "!were moved")
 

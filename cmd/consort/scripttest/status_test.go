@@ -151,7 +151,7 @@ func closedServer() string {
 }
 
 func statusWithReferences(u *user) {
-	u.update(`echo 1 >in.dat; echo 'sed s/^/x/ in.dat >a.out' >a.sh; echo 'sed s/^/y/ $1 >b.out' >b.sh
+	u.update(`echo 1 >in.dat; echo '{ sed s/^/x/ in.dat; date +%N; } >a.out' >a.sh; echo 'sed s/^/y/ $1 >b.out' >b.sh
 		job=$(consort run -q --detach a.sh); consort job wait $job; consort run -q b.sh consort:$job/files/a.out`,
 		"not downloaded", "--attach")
 	u.update(`echo flawed >in.dat`, "needs the results of a.sh") // its retraction must not hit the files of other subtests
@@ -210,8 +210,8 @@ func refusedSources(u *user) {
 	}))
 	u.Cleanup(proxy.Close)
 	// This process also serves the accounts of other tests, so "consort dev" may not take it for its owner.
-	u.ok("consort run -q --token-file ~/.local/state/consort/dev/coordinator/owner-token --server "+proxy.URL+" echo it ran",
-		"it ran", "will not record")
+	u.want(125, "consort run -q --token-file ~/.local/state/consort/dev/coordinator/owner-token --server "+proxy.URL+" echo it ran",
+		"!it ran")
 }
 
 func TestStatusWithUnknownReads(t *testing.T) {

@@ -56,7 +56,8 @@ func TestStdoutIsWhole(t *testing.T) {
 	u.ok("kill $(cat ~/pid)")
 	u.until("grep -q -- '--attach j.* >t.dat' ~/said")
 	const attach = "consort run --attach $(grep -o -- '--attach j[0-9a-z]*' ~/said | cut -d' ' -f2)"
-	u.ok(in+"touch ~/go; "+attach+"; test $(cat t.dat) = early", "Complete it with")
+	u.want(125, in+"touch ~/go; "+attach, "Complete it with")
+	u.ok(in + "test $(cat t.dat) = early")
 	u.ok(in+attach+" >t.dat; cat t.dat; consort prov show t.dat", "early\nlate\n", "!Warning")
 }
 
@@ -65,13 +66,14 @@ func TestOtherRedirectionsOnlyGetTheLog(t *testing.T) {
 	const unused = "standard input is not passed"
 	u.ok(in+`while read -r f; do consort run -q echo $f; done <input.dat >all.txt; cmp all.txt input.dat
 		cat input.dat | while read -r f; do consort run -q echo $f; done | cmp - input.dat
+		cat input.dat | while read -r f; do timeout 600 consort run -q echo $f; done | cmp - input.dat
 		consort run -q echo a >>added.txt; consort run -q echo b >both.txt 2>&1; consort run -q --reuse echo c >reused.txt
 		consort run -q -o json true >job.json; grep -q COMPLETED job.json
 		mkfifo ~/idle; consort run -q true <>~/idle; consort status`,
 		"!Warning", "!all.txt", "!added.txt", "!both.txt", "!reused.txt", "!job.json")
-	u.ok(in+"cat input.dat | consort run -q model.sh", unused, "!pear")
-	u.ok(in+"cp input.dat ~/outside; consort run -q model.sh <~/outside", unused, "!pear")
-	u.ok(in+"consort run -q --detach model.sh <input.dat", unused, "sh -c")
+	u.want(125, in+"cat input.dat | consort run -q model.sh", unused, "</dev/null", "!pear")
+	u.want(125, in+"cp input.dat ~/outside; consort run -q model.sh <~/outside", unused, "!pear")
+	u.want(125, in+"consort run -q --detach model.sh <input.dat", unused, "sh -c")
 	u.ok(in+"{ consort run -q model.sh; cat; } <input.dat", "apple\npear\npear\napple")
 }
 
@@ -89,8 +91,8 @@ func TestStatusVouchesOnlyForWholeCommands(t *testing.T) {
 	u.ok(in + "consort run model.sh <input.dat >table.dat; consort run plot.sh; echo quince >>input.dat")
 	u.want(1, in+"consort run true >>table.dat; consort status --check", "input.dat has changed")
 
-	u.ok(in+"cp input.dat ~/outside; consort run model.sh <~/outside >lacking.txt; consort status", "is not passed", "!lacking.txt")
-	u.ok(in+"consort run --without '*.dat' model.sh <input.dat", "left out by --without")
+	u.ok(in+"cp input.dat ~/outside; consort run model.sh <~/outside >lacking.txt || consort status", "is not passed", "!lacking.txt")
+	u.want(125, in+"consort run --without '*.dat' model.sh <input.dat", "left out by --without")
 }
 
 func TestMessagesBeginALine(t *testing.T) {

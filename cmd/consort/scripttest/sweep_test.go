@@ -22,9 +22,9 @@ func TestSweepOfScript(t *testing.T) {
 	u.ok(scan+"--only-failed fit.sh --a={a}; test ! -e scan/7.5/trace", "new jobs for 1 row")
 	u.ok("rm -r scan/8; echo >plot.png; "+scan+"fit.sh --a={a}", "nothing is missing", "only-failed: plot.png", "Downloaded: scan/8/values.json\n")
 	u.ok("consort run --name scan --each a=8,9 fit.sh --a={a}", "new jobs for 1 row")
-	u.ok("consort sweep table scan --columns a,chi2,bad,version", "7,7,7.5,1", "7.5,7.5,0,2", "9,9,0,2")
+	u.ok("consort sweep table scan --columns a,chi2,bad,version", "7,7,7.5,1", "7.5,7.5,0,2", "9,9,0,3")
 	u.ok("echo 1 >bad; "+scan+"--replace fit.sh --a={a}; cat scan/7/values.json", "new jobs for 3 rows", `"bad": 1`)
-	u.ok("consort sweep table scan --columns a,bad,version", "7,1,3", "9,0,2")
+	u.ok("consort sweep table scan --columns a,bad,version", "7,1,4", "9,0,3")
 
 	u.ok("consort run cat sweep:scan/values scan/9/values.json", `{"chi2": 7.5, "bad": 1}`, "!Downloaded")
 	u.ok("consort run --name next --each v=sweep:scan/values cp {v} copy; cat next/9/copy", `"chi2": 9`)

@@ -99,7 +99,7 @@ func TestOptionsOfProject(t *testing.T) {
 
 	u.ok(`printf '#!/bin/sh\n#SBATCH -t 3\ncd ..; ls data/\n' >job; consort run --no-ignored job`, "2 GiB", "!\na")
 
-	u.ok(`consort run -q --fetch ../consort.toml --fetch consort.toml sh -c 'echo x | tee consort.toml >../consort.toml'
+	u.ok(`consort run -q --fetch ../consort.toml --fetch consort.toml sh -c 'echo x | tee consort.toml >../consort.toml' && exit 1
 		[ ! -e consort.toml ]; grep memory ../consort.toml`, "no job may write the options", "!--fetch")
 	u.want(125, `ln -s ~/.config ../data/link; consort run true`, "../data/link leads out of the project")
 }

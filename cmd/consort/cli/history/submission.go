@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/delivery"
 	"consort/shared/ids"
 )
 
@@ -118,4 +119,24 @@ func (r *Record) Replacer(name, id, top string) (replacer *Step) {
 		}
 	}
 	return replacer
+}
+
+// Awaited returns the last run that a target of --after names, or nil.
+func (r *Record) Awaited(target string) *Step {
+	for _, s := range slices.Backward(r.Steps()) {
+		isSweep := s.Sweep != "" && (target == s.Sweep || strings.HasPrefix(target, s.Sweep+"_"))
+		if s.Kind == Run && (isSweep || strings.HasPrefix(s.ID, target)) {
+			return s
+		}
+	}
+	return nil
+}
+
+// IsOldOutput reports whether a file comes from another run of a step's script or command.
+func (r *Record) IsOldOutput(path string, s *Step) bool {
+	made, _ := r.At(delivery.WithoutLinks(path))
+	if made.Step == nil || made.Step == s || made.Step.Kind != Run || made.SHA256 == "" {
+		return false
+	}
+	return made.key == s.Key() || s.Main != "" && made.Step.Main == s.Main
 }

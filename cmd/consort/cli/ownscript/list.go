@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"runtime"
 	"slices"
-	"strings"
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
@@ -79,16 +78,4 @@ func (s *Script) Contents() map[string]filelist.Entry {
 		}
 	}
 	return all
-}
-
-// Essentials identifies the command with its files, apart from the extras that are no code.
-func (s *Script) Essentials() string {
-	lines := []string{s.Origin.CommandID}
-	for p, f := range s.files.All() {
-		if !f.Info.IsDir() && (!f.Reason.IsExtra() || project.IsCode(p, f.IsProgram)) {
-			lines = append(lines, f.SHA256+p)
-		}
-	}
-	slices.Sort(lines)
-	return filelist.Hash([]byte(strings.Join(lines, "\n")))
 }

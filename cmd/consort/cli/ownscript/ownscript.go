@@ -105,6 +105,8 @@ type Script struct {
 	// IsEarlierOwn means that this machine is known to have signed Earlier. Otherwise no content may be taken from that
 	// definition, because it comes from the server, and the user would sign it.
 	IsEarlierOwn bool
+	// Outdated is set if the script has the folder of Earlier, although the project has changed since.
+	Outdated *Changes
 
 	SecretValues map[string]string // by the names of their variables
 
@@ -161,6 +163,7 @@ type Script struct {
 	realDirs map[string]realDir       // see withoutLinks
 	received map[string]history.Input // by local path; set by Sources
 	tooNew   []string                 // the stored sweep does not have these files
+	aside    []string                 // see Continue
 }
 
 // Read finds and reads all files of a command.

@@ -55,24 +55,31 @@ func (s *Script) readSecrets(context.Context) (err error) {
 			continue
 		}
 
-		exposed := "Warning: the secret " + name + " will be stored unencrypted with the job, because its value " +
-			"is also in"
-		hasValue := func(text string) bool { return strings.Contains(text, escape(value)) }
-		if slices.ContainsFunc(slices.AppendSeq(slices.Clone(s.argv), maps.Values(s.variables)), hasValue) {
-			s.note(exposed, "the command")
-		}
-		for _, c := range s.Rows.columns {
-			if slices.ContainsFunc(c.cells, func(cell string) bool { return strings.Contains(cell, value) }) {
-				s.note(exposed, "the values of "+c.name)
-			}
-		}
-		for p, text := range s.source {
-			if strings.Contains(string(text), value) {
-				s.note(exposed, p)
-			}
+		if place := s.placeOf(value); place != "" {
+			return fmt.Errorf("the secret %s would be stored unencrypted with the job, because its value is also in %s; "+
+				"remove it there, and let the script read the variable %[1]s", name, place)
 		}
 	}
 	return nil
+}
+
+// placeOf returns a stored part of the job that contains a value, or "".
+func (s *Script) placeOf(value string) string {
+	hasValue := func(text string) bool { return strings.Contains(text, escape(value)) }
+	if slices.ContainsFunc(slices.AppendSeq(slices.Clone(s.argv), maps.Values(s.variables)), hasValue) {
+		return "the command"
+	}
+	for _, c := range s.Rows.columns {
+		if slices.ContainsFunc(c.cells, func(cell string) bool { return strings.Contains(cell, value) }) {
+			return "the values of " + c.name
+		}
+	}
+	for _, p := range slices.Sorted(maps.Keys(s.source)) {
+		if strings.Contains(string(s.source[p]), value) {
+			return p
+		}
+	}
+	return ""
 }
 
 // secretParameters returns script.secrets. Names of parameters are shorter than those of variables, and ignore case.

@@ -20,7 +20,9 @@ func (s *Script) Continue(earlier *definition.Bundle, folder script.Folder) (asi
 	s.keepNumber()
 	s.keepShell()
 	s.tooNew = nil
+	s.Outdated = nil
 	list, aside := s.selected.ForSweep(folder)
+	s.aside = aside
 	return aside, s.use(list)
 }
 
@@ -34,6 +36,8 @@ func (s *Script) HasExtraFiles() bool {
 func (s *Script) Renew() error {
 	s.Earlier = nil
 	s.tooNew = nil
+	s.aside = nil
+	s.Outdated = nil
 	return s.use(s.selected)
 }
 
@@ -47,6 +51,11 @@ type Changes struct {
 
 // All returns the edits and the minor changes, sorted.
 func (c Changes) All() []string { return slices.Sorted(slices.Values(slices.Concat(c.Edits, c.Minor))) }
+
+// HasMoreThanLogs reports whether a stored file has changed that is no log of the command.
+func (c Changes) HasMoreThanLogs() bool {
+	return slices.ContainsFunc(c.All(), func(p string) bool { return !isLog(p) })
+}
 
 // AsUnread returns changes that neither stop the sweep nor cause a warning.
 func (c Changes) AsUnread() Changes { return Changes{added: c.added, unread: c.All()} }
@@ -94,6 +103,25 @@ func (s *Script) Compare(earlier script.Folder, allCounts bool) (c Changes) {
 
 // KeepStored makes the script take the folder of its stored sweep, with its order. The changes must have no edits.
 func (s *Script) KeepStored(earlier script.Folder, c Changes) {
+	s.Outdated = nil
+	if c.Minor != nil || c.added != nil || s.aside != nil {
+		s.Outdated = &c
+	}
+	s.files = s.files.Drop(selection.NotInSweep, slices.Concat(c.added, c.Minor, c.unread))
+	s.tooNew = c.added
+	s.Folder = earlier
+}
+
+// WarnOfOutdated is about the stored rows, which may run again after a failure.
+func (s *Script) WarnOfOutdated() {
+	c := s.Outdated
+	if c == nil {
+		return
+	}
+	if s.aside != nil {
+		s.Insistf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
+			"--only-failed: %s", project.Some(s.aside))
+	}
 	if c.Minor != nil {
 		s.Insistf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
 			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(c.Minor))
@@ -102,9 +130,6 @@ func (s *Script) KeepStored(earlier script.Folder, c Changes) {
 		s.Insistf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
 			s.RerunFlag(), project.Some(slices.Sorted(slices.Values(c.added))))
 	}
-	s.files = s.files.Drop(selection.NotInSweep, slices.Concat(c.added, c.Minor, c.unread))
-	s.tooNew = c.added
-	s.Folder = earlier
 }
 
 // isWithheld reports whether the user leaves out a file that a stored sweep may have.

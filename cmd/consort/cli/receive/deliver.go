@@ -19,6 +19,8 @@ type Outputs struct {
 	Job     *userapi.Job
 	Files   []*delivery.File
 	Folders []string
+
+	IsIncomplete bool // the site has left out some files
 }
 
 // Report says what has happened to the outputs.
@@ -50,7 +52,7 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 	var held []Withheld
 	d.Files, held = o.admit(ctx, d, out)
 	if sweep != "" {
-		d.Row = &delivery.Row{Sweep: sweep}
+		d.Row = &delivery.Row{Sweep: sweep, IsIncomplete: out.IsIncomplete || slices.ContainsFunc(held, Withheld.IsLoss)}
 	} else {
 		d.Started = o.Started
 	}
@@ -183,7 +185,7 @@ func (o *Origin) HasDelivered(p string) bool {
 	return isOutput
 }
 
-// given implements delivery.Delivery.Received. A server could report any path as removed, so only products can go.
+// given implements delivery.Delivery.Received.
 // hasCompletedWith reports whether the job has completed, and has really received a file of Sent.
 func (o *Origin) given(d *delivery.Delivery, hasCompletedWith func(p string) bool) func(string) delivery.Given {
 	isRemoved := map[string]bool{}
@@ -207,10 +209,9 @@ func (o *Origin) given(d *delivery.Delivery, hasCompletedWith func(p string) boo
 
 		given.SHA256 = sum
 		given.IsDir = sum == ""
+		given.IsRemovable = isRemoved[p] && o.mayRemove(p)
 		if o.isProduct(local, sum) {
-			resolved := delivery.WithoutLinks(local)
-			given.IsRemovable = isRemoved[p] && resolved == local // the script may have removed only a link
-			given.IsRoutine = o.Products.Files[resolved].IsWritten && hasCompletedWith(p)
+			given.IsRoutine = o.Products.Files[delivery.WithoutLinks(local)].IsWritten && hasCompletedWith(p)
 		}
 		return given
 	}

@@ -228,7 +228,7 @@ func (c *comparison) expect(said told) {
 			if c.editedMeanwhile[path.Join(c.into, p)] {
 				c.allow(p, content)
 			}
-		case c.into == "" && c.returned[content] && slices.ContainsFunc(c.run.jobs, hasRemoved):
+		case c.into == "" && slices.ContainsFunc(c.run.jobs, hasRemoved):
 			c.allow(p, content, "")
 			if c.now[p] == "" {
 				c.happened["removal"]++

@@ -52,11 +52,13 @@ type Origin struct {
 	LacksStdout  bool            `json:"-"`                // the file is incomplete, and there is no Stream
 	SharesStdout bool            `json:"-"`                // another process has written to the Stream
 
-	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // --key has found a job that received other files than Sent
+	HasOtherFiles bool `json:"hasOtherFiles,omitempty"` // only in stored records: the job received other files than Sent
 
 	InPlace string               `json:"inPlace,omitempty"` // SITE:/path in which the job runs; no file comes back
 	IsArray bool                 `json:"isArray,omitempty"` // all rows deliver into Results
 	Tasks   map[string]TaskFiles `json:"tasks,omitempty"`   // of an array, by the names of its rows
+
+	HasLosses bool `json:"hasLosses,omitempty"` // the last delivery of the array has failed the command
 
 	Rows           SubmittedRows `json:"rows,omitzero"`
 	SkipsNotebooks bool          `json:"skipsNotebooks,omitempty"` // see ownscript.Command

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"consort/cmd/consort/cli/project"
+	"consort/shared/delivery"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -41,6 +42,14 @@ func (o *Origin) removedBy(job *userapi.Job, dir string) (paths []string) {
 		paths = append(paths, byStored[stored])
 	}
 	return paths
+}
+
+// mayRemove reports whether a file can follow its removal by a job. Behind a link, the script may have removed only that
+// link. What replaces a hidden file, as after "git gc", does not arrive unasked. And the options say what is never sent.
+func (o *Origin) mayRemove(p string) bool {
+	local := o.Local(p)
+	_, why := o.Target(o.Here, o.Stored(p))
+	return delivery.WithoutLinks(local) == local && why != WhyHidden && why != WhyOptions
 }
 
 // RemovalWarnings names the files that a single job has removed, and that are still here after its delivery.

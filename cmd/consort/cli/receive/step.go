@@ -57,10 +57,6 @@ func (o *Origin) Save(ctx context.Context) error {
 func (o *Origin) SaveJob(id, version string) error {
 	o.Step.Name = id + " " + o.Step.Alias // --key can find the job from another project too
 	o.Step.Version = version
-	if o.HasOtherFiles {
-		o.Step.Version = ""
-		o.Step.Inputs = &history.Inputs{Unobserved: "--key matched an earlier job, which received other files"}
-	}
 	for _, known := range o.Record.Steps() {
 		if known.ID == id && known.Kind != history.Download && known.Project == o.Step.Project {
 			o.Step = known
@@ -78,6 +74,7 @@ func (o *Origin) SaveSweep(change *userapi.SweepChange, version string) error {
 	if last := o.Record.Submitted(change.Sweep.ID, step.Project); last != nil && o.IsArray {
 		if earlier, _ := Resume(o.Record, last); earlier != nil && earlier.Results == o.Results {
 			o.Tasks = earlier.Tasks
+			o.HasLosses = earlier.HasLosses
 		}
 	}
 

@@ -22,6 +22,9 @@ type Withheld struct {
 	job, sha256, localSHA256 string
 }
 
+// IsLoss reports whether the command fails for lack of the file. Many programs leave hidden files that nobody needs.
+func (w Withheld) IsLoss() bool { return w.Why != WhyHidden }
+
 // lacking returns the withheld files that are not here anyway. A dataset counts as one file.
 func (o *Origin) lacking(ctx context.Context, held []Withheld) (all []Withheld) {
 	var paths []string

@@ -335,7 +335,7 @@ func (r *Run) obstacle(j *userapi.JobRecord) string {
 
 // request returns the resources and settings of a job.
 func (r *Run) request(j *userapi.JobRecord) userapi.Submission {
-	s, had := userapi.Submission{Settings: r.Settings}, j.Resources
+	s, had := userapi.Submission{Settings: r.Settings, AllowRetracted: true}, j.Resources
 	amounts := definition.Resources{
 		Nodes: max(1, had.Nodes), Tasks: had.TotalTasks(), Cores: max(1, had.Cores), GPUs: had.GPUs,
 		MemoryBytes: max(1<<20, had.MemoryBytes), ScratchBytes: had.ScratchBytes,

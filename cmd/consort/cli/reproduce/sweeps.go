@@ -251,7 +251,8 @@ func (r *Run) submit(ctx context.Context, step *Step, g *group, obstacles *Tally
 	}
 	s.absent = &r.codes[first.Code].absent
 	s.SubmitSweep = userapi.SubmitSweep{
-		Name: g.name, Settings: userapi.SettingTexts(settings), Files: map[string]userapi.SweepFile{}, Replace: true,
+		AllowRetracted: true, // the reader has agreed to the crate's inputs
+		Name:           g.name, Settings: userapi.SettingTexts(settings), Files: map[string]userapi.SweepFile{}, Replace: true,
 		Rows: &userapi.RowsTable{Columns: append([]string{"row"}, slices.Sorted(maps.Keys(g.columns))...)},
 	}
 	g.rows = slices.DeleteFunc(g.rows, func(j *row) bool {

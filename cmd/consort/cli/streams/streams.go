@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 )
 
 // Input returns the absolute path of a regular file that nobody has begun to read, or "".
@@ -18,13 +19,13 @@ func Input(stream any) string {
 }
 
 // HasInput reports whether a stream has data that seem to be meant for this command. The list of a "while read" loop is
-// not, and neither is the idle pipe that a workflow tool leaves open.
-func HasInput(stream any) bool {
+// not, and neither is the idle pipe that a workflow tool leaves open. Only Linux can tell these pipes from the others.
+func HasInput(stream any) (hasInput, isCertain bool) {
 	f, info := open(stream)
 	if info != nil && info.Mode().Type() == fs.ModeNamedPipe {
-		return hasPipedInput(f, info)
+		return hasPipedInput(f, info), runtime.GOOS == "linux"
 	}
-	return isAtStart(f, info) && info.Size() > 0
+	return isAtStart(f, info) && info.Size() > 0, true
 }
 
 // Continued returns the absolute path of a regular file that already has content and was not opened with ">>", or "".

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -19,10 +20,26 @@ func hasPipedInput(f *os.File, info fs.FileInfo) bool {
 	return err == nil && waiting > 0 && !isInputOfShell(info)
 }
 
-// isInputOfShell tells "ls | while read f; do consort run …; done" from "ls | consort run …".
+// isInputOfShell tells "ls | while read f; do consort run …; done" from "ls | consort run …". Programs such as timeout
+// and make can stand between the shell and this process.
 func isInputOfShell(pipe fs.FileInfo) bool {
-	parent := fmt.Sprint("/proc/", os.Getppid())
-	program, _ := os.Readlink(parent + "/exe") // then it counts as no shell
-	input, err := os.Stat(parent + "/fd/0")
-	return err == nil && strings.HasSuffix(program, "sh") && os.SameFile(pipe, input)
+	for pid := strconv.Itoa(os.Getppid()); pid != ""; pid = parentOf(pid) {
+		input, err := os.Stat("/proc/" + pid + "/fd/0")
+		if err != nil || !os.SameFile(pipe, input) {
+			return false
+		}
+		program, _ := os.Readlink("/proc/" + pid + "/exe") // then it counts as no shell
+		if strings.HasSuffix(strings.TrimSuffix(program, " (deleted)"), "sh") {
+			return true
+		}
+	}
+	return false
+}
+
+// parentOf returns "" for a process that has ended.
+func parentOf(pid string) string {
+	status, _ := os.ReadFile("/proc/" + pid + "/status")
+	_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
+	parent, _, _ := strings.Cut(rest, "\n")
+	return parent
 }
