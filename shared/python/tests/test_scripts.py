@@ -99,6 +99,16 @@ def test_failure_and_withheld_files(c, capsys):
     assert Path(".state").exists()
 
 
+def test_withheld_output_raises(c):
+    script("echo 'SLOPE = 3' >params.py")
+    job = c.run("fit.sh")
+    for _ in range(2):
+        with pytest.raises(consort.Incomplete, match="params.py"):
+            job.wait()
+    c.run(attach=job, fetch="params.py").wait()
+    assert Path("params.py").exists()
+
+
 def test_failed_delivery_is_repeated(c, gate):
     job = c.run("fit.sh", "a", dir="results")
     Path("results").write_text("in the way")

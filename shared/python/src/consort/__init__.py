@@ -12,7 +12,7 @@ The manual is at /help/users/python on each server. Only the names of this modul
 from ._client import Client, connect
 from ._code import Code
 from ._credentials import Credentials
-from ._errors import ConsortError, ConsortWarning, Damaged, Failed, LoginError, Refused, Unreachable
+from ._errors import ConsortError, ConsortWarning, Damaged, Failed, Incomplete, LoginError, Refused, Unreachable
 from ._job import Job
 from ._result import Result
 from ._running import Snapshot
@@ -26,6 +26,7 @@ __all__ = [
     "Credentials",
     "Damaged",
     "Failed",
+    "Incomplete",
     "Job",
     "LoginError",
     "Refused",

@@ -45,6 +45,7 @@ class Code:
         settings: Mapping[str, object] | None = None,
         replace: bool = False,
         reuse: bool = False,
+        allow_retracted: bool = False,
         **values: object,
     ) -> Job:
         """Start a job, and return without waiting for it.
@@ -54,15 +55,17 @@ class Code:
         params: values by any name, also by the names of these arguments.
         settings: by their fields of UWS, such as {"EXECUTIONDURATION": 3600, "RUNSITE": "paris"}.
         reuse: take the results of an earlier job that did the same, if there is one.
+        allow_retracted: run even if an input was retracted.
         """
         self._warn_of_own_arguments(params, name=name, settings=settings, replace=replace, reuse=reuse)
+        common: Json = {"reuse": reuse, "allowRetracted": allow_retracted, "settings": _request.settings(settings)}
         if name is not None:  # a sweep of one row: the server keeps its name, and compares its values
-            request = {"name": name, "replace": replace, "reuse": reuse, "settings": _request.settings(settings)}
+            request = {"name": name, "replace": replace, **common}
             return self._submit(request, [values, params or {}], {}, [{"row": "job"}]).job("job")
         if replace:
             raise TypeError("replace=True needs the name= of the job to replace")
 
-        request = {"definition": f"{self.name}@{self.version}", "reuse": reuse, "settings": _request.settings(settings)}
+        request = {"definition": f"{self.name}@{self.version}", **common}
         info = submit_job(self._client._connection, request, self._fields.values(values, params or {}))
         if info.get("newerVersion") and "@" not in self._reference:
             warn([f"this runs {self.name} {self.version}; for the newer {info['newerVersion']}, use c[{self.name!r}]"])
@@ -79,6 +82,7 @@ class Code:
         settings: Mapping[str, object] | None = None,
         replace: bool = False,
         reuse: bool = False,
+        allow_retracted: bool = False,
         columns: Mapping[str, str] | None = None,
         keep: Sequence[str] | None = None,
         pair: bool | None = None,
@@ -104,6 +108,7 @@ class Code:
             params, name=name, each=each, rows=rows, settings=settings, replace=replace, reuse=reuse
         )
         request = {"name": name, "replace": replace, "reuse": reuse, "settings": _request.settings(settings)}
+        request["allowRetracted"] = allow_retracted
         own: Json = {"columns": columns, "keep": keep, "pair": pair, "parallel": parallel, "max_failures": max_failures}
         for argument, value in own.items():
             if value is not None and argument in self._fields and argument not in (params or {}):
@@ -152,8 +157,11 @@ class Code:
             has = f"{info['name']} has version {info['definitionVersion']} of {self.name}"
             warn([f"{has}; to run it again with version {self.version}, add replace=True"])
         sweep = Sweep(self._client, info, change.get("where", ""))
-        if change["new"] + change["again"] + change["kept"] < info["counts"]["rows"]:  # it may have other rows
+        own = change["new"] + change["again"] + change["kept"]
+        if own < info["counts"]["rows"]:  # it may have other rows
             sweep._refresh()
+        is_selected = change.get("where") or change.get("rowsFollow")
+        sweep._has_other_rows = not is_selected and own + change["replaced"] < info["counts"]["rows"]
         return sweep
 
     def _check_no_secret_varies(self, names: list[str]) -> None:

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from . import _config, _fork, _program
-from ._errors import Unreachable, warn
+from ._errors import Incomplete, Unreachable, warn
 from ._http import Connection, Json
 
 _MOST_PROCESSES = 4
@@ -122,10 +122,11 @@ class Delivery:
         _sweep_file(self._id).unlink(missing_ok=True)
 
     def start(self, end: object) -> concurrent.futures.Future[None]:
-        """Return the attempt for one end of the job or sweep. A failed attempt is replaced."""
+        """Return the attempt for one end of the job or sweep. A failed attempt is replaced, if another could help."""
         with self._lock:
             attempt = self._attempt
-            has_failed = attempt and attempt.done() and attempt.exception()
+            error = attempt.exception() if attempt and attempt.done() else None
+            has_failed = error is not None and not isinstance(error, Incomplete)
             if attempt is None or has_failed or end != self._end:
                 attempt = concurrent.futures.Future()
                 threading.Thread(target=self._run, args=(attempt,), name="consort-files", daemon=True).start()

@@ -12,7 +12,7 @@ from ._http import Json
 from ._request import Fields
 
 # The arguments of the client itself. The form of a code has this list too, in codeform/python.go.
-OWN_ARGUMENTS = ("name", "each", "rows", "params", "settings", "replace", "reuse")
+OWN_ARGUMENTS = ("name", "each", "rows", "params", "settings", "replace", "reuse", "allow_retracted")
 
 _TYPES: dict[str, Any] = {"float": float, "double": float, "int": int, "long": int, "boolean": bool}
 

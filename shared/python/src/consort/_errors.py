@@ -51,6 +51,10 @@ class Failed(ConsortError):
         self.job, self.phase, self.cause, self.log = job, phase, cause, log
 
 
+class Incomplete(ConsortError):
+    """The jobs have completed, but some of their results are missing, were withheld, or contradict each other."""
+
+
 class ConsortWarning(UserWarning):
     """Something was changed or left out, or may not be what you meant."""
 

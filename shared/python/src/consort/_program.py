@@ -17,7 +17,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from ._errors import ConsortError, LoginError, Refused, Unreachable, printable, suggestion
+from ._errors import ConsortError, Incomplete, LoginError, Refused, Unreachable, printable, suggestion
 from ._http import Connection, Json
 
 WARNING = "Warning: "
@@ -129,7 +129,12 @@ def _error(request: Json, answer: Json) -> Exception:
     if named:
         message += "\nIn Python, these options are keywords of run(): " + ", ".join(map(_keyword_of, named))
 
-    kinds: dict[str, type[Exception]] = {"later": NotYet, "usage": TypeError, "unreachable": Unreachable}
+    kinds: dict[str, type[Exception]] = {
+        "later": NotYet,
+        "usage": TypeError,
+        "unreachable": Unreachable,
+        "incomplete": Incomplete,
+    }
     if answer.get("kind") in kinds:
         return kinds[answer["kind"]](message)
     problem = answer.get("problem")

@@ -68,6 +68,7 @@ def _follow(client: Client, started: Json, directory: str) -> Task | None:
 
     where = started.get("where", "")
     sweep = Sweep(client, connection.get(path("sweeps", started["sweep"]), where=where or None), where)
+    sweep._has_other_rows = started.get("hasOtherRows", False)
     sweep._delivery = _delivery.Delivery(connection, sweep.id, directory, is_sweep=True)
     return client._watched(sweep)
 

@@ -16,7 +16,7 @@ import requests
 
 from . import _download, _tables
 from ._delivery import Delivery
-from ._errors import ConsortError, Failed, suggestion, warn
+from ._errors import ConsortError, Failed, Incomplete, suggestion, warn
 from ._http import Json, new_key, path, read_body
 from ._job import Job
 from ._progress import Progress, Status
@@ -52,12 +52,13 @@ class Sweep(Task):
 
     _kind = "sweeps"
 
-    def __init__(self, client: Client, info: Json, where: str = "") -> None:
+    def __init__(self, client: Client, info: Json, where: str = "", has_other_rows: bool = False) -> None:
         super().__init__(client, info)
         self._where = where  # selects the rows of the call that has returned it
+        self._has_other_rows = has_other_rows  # which are too scattered for `where`
 
     def _arguments(self) -> tuple[Any, ...]:
-        return *super()._arguments(), self._where
+        return *super()._arguments(), self._where, self._has_other_rows
 
     @property
     def name(self) -> str:
@@ -105,7 +106,7 @@ class Sweep(Task):
     def _renewed(self) -> Sweep:
         self._delivery = self._delivery or Delivery.again(self._connection, self.id)
         self._refresh()
-        renewed = Sweep(self._client, self._info, self._where)
+        renewed = Sweep(self._client, self._info, self._where, self._has_other_rows)
         renewed._delivery = self._delivery
         return self._client._watched(renewed)
 
@@ -153,13 +154,19 @@ class Sweep(Task):
 
     def _check_is_whole(self, name: str) -> None:
         """Refuse to give one job the results of rows that this object does not show."""
-        if self._where and self._connection.get(self._path())["counts"]["rows"] > self._info["counts"]["rows"]:
+        is_part = self._where and self._connection.get(self._path())["counts"]["rows"] > self._info["counts"]["rows"]
+        if is_part or self._has_other_rows:
             raise ValueError(
                 f"{name}: sweep {self.name} also has rows of other calls, and a job can only get all rows. "
                 f"Give the sweep another name; or, for all rows, write c.sweep({self.name!r})[RESULT]"
             )
 
     def _finish(self, partial: bool) -> None:
+        if self._has_other_rows:
+            raise ConsortError(
+                f"the rows of this call are too scattered among the other rows of {self.name} to be selected. "
+                f"Give the sweep another name; or, for all rows, write c.sweep({self.name!r})"
+            )
         self._refresh()  # another submit may have added rows
         if self._info.get("paused") and not self._has_ended():
             warn([f"{self.name} is paused, so this waits until somebody resumes it"])
@@ -230,11 +237,14 @@ class SweepResult:
         return f"sweep:{self.sweep.id}/{self.name}" + (":partial" if self._is_partial else "")
 
     def partial(self) -> SweepResult:
-        """Return the same result without the rows that fail."""
+        """Return the same result without the rows that fail or lack it."""
         return SweepResult(self.sweep, self.name, True)
 
     def table(self, where: str | Sequence[str] = ()) -> Any:
         """Wait, and return the tables of all rows as one astropy.table.Table, with the column "row"."""
+        _tables.table_class()  # before the wait
+        if not self._is_partial:
+            self._files(where)
         return self.sweep._table(where, self._is_partial, self.name)
 
     def save(
@@ -244,20 +254,32 @@ class SweepResult:
 
         A file with other content raises FileExistsError, unless `replace` is true.
         """
+        files, lack = self._files(where)
+        top = Path(folder).expanduser()
+        wanted = {name: Wanted(job, file, _download.below(top, name)) for name, (job, file) in files.items()}
+        saved = dict(zip(wanted, save_all(self.sweep._connection, list(wanted.values()), replace)))
+        if lack:
+            warn([lack])
+        return saved
+
+    def _files(self, where: str | Sequence[str]) -> tuple[dict[str, tuple[str, Json]], str]:
+        """Wait, and return the job and the file of each row. With partial(), also say which rows have none."""
         self.sweep._finish(self._is_partial)
-        wanted = {}
+        files = {}
         lacking = []
         for row in self.sweep.rows(where):
             file = next((file for file in row.get("results", []) if file["id"] == self.name), None)
             if file is None or row.get("expired") or row["phase"] != "COMPLETED":
                 lacking.append(row["name"])
-                continue
-            place = _download.below(Path(folder).expanduser(), row["name"])
-            wanted[row["name"]] = Wanted(row["job"], file, place)
-        saved = dict(zip(wanted, save_all(self.sweep._connection, list(wanted.values()), replace)))
-        if lacking:
-            warn([f"{self.name} is missing or has expired in {len(lacking)} of the rows, such as {lacking[0]}"])
-        return saved
+            else:
+                files[row["name"]] = row["job"], file
+        if not lacking:
+            return files, ""
+
+        lack = f"{self.name} is missing or has expired in {len(lacking)} of the rows, such as {lacking[0]}"
+        if not self._is_partial:
+            raise Incomplete(f"{lack}. To continue without these rows, use partial()")
+        return files, lack
 
     def __repr__(self) -> str:
         return f"<result {self.name} of sweep {self.sweep.name}>"
