@@ -234,7 +234,7 @@ func TestPrivacyOfOtherCodes(t *testing.T) {
 	} {
 		for token, want := range map[string]int{alice.token: http.StatusOK, given.Token: http.StatusBadRequest} {
 			w.Want(want, sendWith(w.World, basic("alice", token), "POST", "/api/v1/sweeps",
-				`{"name":"x","definition":"trial","dryRun":true,`+values+`}`))
+				`{"name":"x","definition":"trial","dryRun":true,"allowRetracted":true,`+values+`}`))
 		}
 	}
 	a := w.sendJSON(given.Token, http.MethodPost, "/api/v1/sweeps", userapi.SubmitSweep{
