@@ -64,7 +64,7 @@ func TestArrayFillsStoreAtSite(t *testing.T) {
 	u.ok("consort run --name fill --again --array 2 -d local:~/out job", "has completed before")
 
 	u.writeArray("echo $i >z/0")
-	u.ok("consort run -d local:~/out job", `has changed these files of a store too: "z/0"`)
+	u.want(125, "consort run -d local:~/out job", `different versions of "z/0"`)
 }
 
 // TestStoreAfterOnlyFailed repeats one task with a project that already has the chunks of the other tasks.
