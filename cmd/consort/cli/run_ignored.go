@@ -147,7 +147,7 @@ func (r *scriptRun) refuseUndecided(undecided []selection.Undecided) error {
 
 	return &advice{
 		errors.New("git ignores some files, and only you know whether the job needs them"),
-		listUndecided(undecided) + "\nNothing was uploaded. Decide once on each pattern, with options such as these:" +
+		listUndecided(undecided) + "\nNothing was started. Decide once on each pattern, with options such as these:" +
 			"\n  to upload them all:     " + safeLine(send) +
 			"\n  to leave them all out:  " + safeLine(r.optionText("without-ignored", patterns...)) +
 			"\n  never to be asked:      " + r.optionText("no-ignored") +

@@ -225,13 +225,16 @@ func (r *scriptRun) makeNextVersion(
 // checkNewRows begins the command again if it would add rows to a version whose copy of the project is outdated. Only
 // the server knows which rows are new.
 func (r *scriptRun) checkNewRows(ctx context.Context, request userapi.SubmitSweep) error {
-	if r.script.Outdated == nil {
+	if r.script.Outdated == nil && r.ignored.postponed == nil {
 		return nil
 	}
 	request.DryRun = true
 	trial, err := r.c.SubmitSweep(ctx, request)
 	if err != nil {
 		return err
+	}
+	if trial.New > 0 && r.ignored.postponed != nil {
+		return r.refuseUndecided(r.ignored.postponed)
 	}
 	if trial.New > 0 {
 		r.hasNewRows = true
@@ -353,6 +356,9 @@ func otherChanges(a, b *definition.Definition) (changed []string) {
 
 func (r *scriptRun) runSweep(ctx context.Context) error {
 	isKnown, err := r.compareWithSweep(ctx)
+	if err == nil && !isKnown && r.ignored.postponed != nil {
+		return r.refuseUndecided(r.ignored.postponed)
+	}
 	var outdated []string
 	if isRefined := r.onlyFailed && !r.cmd.Flags().Changed("only-failed"); (isKnown || isRefined || r.again && err == nil) && r.account.InPlace == nil {
 		outdated, err = r.outdatedRows(ctx)

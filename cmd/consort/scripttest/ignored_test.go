@@ -37,9 +37,19 @@ func TestQuestionOnIgnoredFiles(t *testing.T) {
 	testenv.Need(t, "git", "script")
 	u := atDev(t)
 	const onTerminal = " | script -qec 'consort run sum.sh' /dev/null"
-	u.want(125, withIgnored+"echo"+onTerminal, "Nothing was uploaded")
+	u.want(125, withIgnored+"echo"+onTerminal, "Nothing was started")
 	u.ok(`printf 'yes\n1\n'`+onTerminal, "1  data (2 B)", "2  key* (2 B): key.num", "sum 3")
 	u.ok("consort run sum.sh", "sum 3")
+}
+
+func TestOnlyNewRowsNeedADecision(t *testing.T) {
+	testenv.Need(t, "git")
+	u := atDev(t)
+	const scan = "consort run --name scan --each n="
+	u.ok(`git init -q; printf 'scan\n*.num\n' >.gitignore; echo 'cat *.num >out || true' >a.sh; ` + scan + "1 a.sh {n}")
+	u.ok("echo 7 >a.num; "+scan+"1 a.sh {n}", "nothing is missing")
+	u.want(125, scan+"1,2 a.sh {n}", "--with-ignored '*.num'", "!ignored scan")
+	u.ok(scan+"1,2 --with-ignored '*.num' a.sh {n}; grep . scan/*/out", "scan/2/out:7")
 }
 
 func TestProjectIsNeverTrimmed(t *testing.T) {

@@ -334,4 +334,4 @@ def test_ignored_files_need_a_decision(c, project):
 
     c.run("sh", "-c", "cat *.dat >out.txt", with_ignored=["*.dat"]).wait()
     assert (project / "out.txt").read_text() == "flux\n"
-    c.run("test", "!", "-e", "a.dat", no_ignored=True).wait()
+    c.run("sh", "-c", "test ! -e a.dat", no_ignored=True).wait()
