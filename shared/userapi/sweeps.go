@@ -26,7 +26,7 @@ type SubmitSweep struct {
 	Replace bool `json:"replace,omitempty"` // rows that differ from those of the sweep run again
 	Reuse   bool `json:"reuse,omitempty"`   // jobs get the results of earlier ones that did the same
 	DryRun  bool `json:"dryRun,omitempty"`  // only check and count; files need not be uploaded
-	// Without AllowRetracted, a retracted input of a row that would get a job is refused.
+	// Without allowRetracted, a retracted input of a row that would get a job is refused.
 	AllowRetracted bool `json:"allowRetracted,omitempty"`
 	// OnlyFirst leaves out all rows but the first. A later submit of all rows keeps the job of that row.
 	OnlyFirst bool `json:"onlyFirst,omitempty"`

@@ -15,7 +15,6 @@ import (
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/filelist"
-	"consort/shared/lazyregexp"
 	"consort/shared/returned"
 	"consort/shared/script"
 	"consort/shared/siteapi"
@@ -102,8 +101,6 @@ func (o *OnDisk) RequireComplete(c Collected, err error) ([]job.Output, error) {
 	return c.Files, nil
 }
 
-var hiddenName = lazyregexp.New(`(^|/)\.[^./]`)
-
 // checkLeftOut sets LeftBehind if a path that is not delivered has content, unlike a link or a pipe. The job fails if
 // that path is a result, unless it is a hidden file of a script.
 func (e *Ended) checkLeftOut(d *definition.Definition, work fs.FS, matches []definition.Match, missing error) {
@@ -117,7 +114,7 @@ func (e *Ended) checkLeftOut(d *definition.Definition, work fs.FS, matches []def
 				continue
 			}
 			e.LeftBehind = true
-			isHidden := d.Script != nil && hiddenName.MatchString(script.ResultPath(d.Script.Directory, l.Path))
+			isHidden := d.Script != nil && filelist.IsHiddenOutput(script.ResultPath(d.Script.Directory, l.Path))
 			if l.IsLost() && !isHidden {
 				e.Lacks("the output %.300q is not delivered, because %s", l.Path, l.Why)
 			}

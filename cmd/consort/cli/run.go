@@ -69,8 +69,6 @@ type scriptRun struct {
 	pipeFault        string          // see watchPipe
 	hasWarnedOfInput bool
 
-	ownRetracted []string // see checkRetracted
-
 	sbatchWords      []string
 	printsSlurmID    bool
 	whyNotAtOnce     string // see findObstacle
@@ -93,7 +91,7 @@ requirements.txt or environment.yml. An argument consort:JOB/RESULT is replaced 
 sweep:NAME/RESULT by one path for each row.
 
 The table [run] of consort.toml, at the top of the project, has defaults for --with, --without, --no-ignored,
---packages, --site and the resources. --dry-run lists what is not uploaded.
+--packages, --site and the resources. --dry-run shows what would be uploaded.
 
 The command shows the job's log, and then downloads its new and changed files, even after a failure. A file that you have
 edited meanwhile is kept, and files that are replaced move to .consort-replaced. Hidden files, code and files

@@ -177,7 +177,7 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 	r.warnOfMissingGit(job, origin)
 	r.explainFailure(ifFailed(job), origin)
 
-	losses := cmp.Or(inputErr, r.checkStdout(job, origin), back.checkLosses(), back.checkCollected(job), r.checkRetractedReads(origin))
+	losses := cmp.Or(inputErr, r.checkStdout(job, origin), back.checkLosses(), back.checkCollected(job), checkRetractedReads(origin))
 	if job.Phase == string(uws.Completed) {
 		return losses
 	}

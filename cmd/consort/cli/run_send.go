@@ -144,12 +144,12 @@ func (r *scriptRun) explainUpload(ctx context.Context, err error, files filelist
 		err = fmt.Errorf("%w (%w)", changed, err)
 	}
 	if problem, isRefused := errors.AsType[*userapi.Problem](err); isRefused && problem.Code == "over-limit" {
-		return &advice{err, strings.TrimSpace(r.script.AdviceOnSize(files) + "\n" + r.freeUpload())}
+		return &advice{err, strings.TrimSpace(r.script.AdviceOnSize(files) + "\n" + r.adviceOnPartialUpload())}
 	}
-	return &advice{err, "Repeat the command within a day to resume the upload. " + r.freeUpload()}
+	return &advice{err, "Repeat the command within a day to resume the upload. " + r.adviceOnPartialUpload()}
 }
 
-func (r *scriptRun) freeUpload() string {
+func (r *scriptRun) adviceOnPartialUpload() string {
 	return "To delete the partial upload: consort upload rm " + r.holder
 }
 

@@ -42,17 +42,19 @@ const (
 func (r *scriptRun) checkRetracted(stored *userapi.StoredSources) error {
 	origin := &r.script.Origin
 	var others []string
-	r.ownRetracted = nil
+	origin.Retracted = nil
 	for _, name := range stored.Retracted {
 		p := script.ResultPath(origin.Directory, name)
-		if r.asked.Sweep == "" && r.record.IsOldOutput(origin.Local(p), origin.Step) {
-			r.ownRetracted = append(r.ownRetracted, p)
-		} else {
+		switch {
+		case r.job.AllowRetracted:
+		case r.asked.Sweep == "" && r.record.IsOldOutput(origin.Local(p), origin.Step):
+			origin.Retracted = append(origin.Retracted, p)
+		default:
 			others = append(others, p)
 		}
 	}
 
-	if others != nil && !r.job.AllowRetracted {
+	if others != nil {
 		return &advice{
 			errors.New(strings.Join(stored.Warnings, "; ")),
 			fmt.Sprintf("Nothing was started. Replace or delete such files, or leave them out, as with --without %s. "+
@@ -66,9 +68,9 @@ func (r *scriptRun) checkRetracted(stored *userapi.StoredSources) error {
 }
 
 // checkRetractedReads fails if a script has continued from its own retracted output.
-func (r *scriptRun) checkRetractedReads(origin *receive.Origin) error {
-	for _, p := range r.ownRetracted {
-		if origin.Step.Inputs.Files[origin.Local(p)].Access == script.Read && !r.job.AllowRetracted {
+func checkRetractedReads(origin *receive.Origin) error {
+	for _, p := range origin.Retracted {
+		if origin.Step.Inputs.Files[origin.Local(p)].Access == script.Read {
 			return fmt.Errorf("the job has read the retracted file %s; repeat the command with --without %s", p, shellword.Quote(p))
 		}
 	}

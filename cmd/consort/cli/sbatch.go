@@ -39,7 +39,7 @@ You can also use long options of "consort run" that sbatch does not have, such a
 
 // sbatchFlags are the flags of Consort that "consort sbatch" takes. Plug-ins of Slurm use others, such as --image.
 var sbatchFlags = strings.Fields(`server token token-file site with without with-ignored without-ignored no-ignored
-	only-named fetch dir env secret conda packages yes resend
+	only-named fetch dir env secret conda packages yes resend allow-retracted
 	name replace only-failed again max-failures after label notify destruction slurm-id`)
 
 func (a *App) sbatchCommand() *cobra.Command {

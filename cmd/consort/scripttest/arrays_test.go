@@ -262,7 +262,7 @@ func TestLargeArray(t *testing.T) {
 func keepsCopyForLeftJob(u *user) {
 	u.ok(`mkdir ~/left; cd ~/left; printf '%s\n' '#!/bin/sh' 'echo ran >ran' >work.slurm
 		echo 'env sbatch --hold --mem=100 -J left work.slurm' >go.sh; consort run --memory 100MiB go.sh`,
-		"their outputs remain at the site", "!calls sbatch")
+		"their outputs remain at the site")
 	u.ok(`squeue -hn left -o %Z >~/left/dir; scontrol release "$(squeue -hn left -o %i)"`)
 	u.until(`test -e "$(cat ~/left/dir)/ran"`)
 }

@@ -64,7 +64,9 @@ func TestArrayFillsStoreAtSite(t *testing.T) {
 	u.ok("consort run --name fill --again --array 2 -d local:~/out job", "has completed before")
 
 	u.writeArray("echo $i >z/0")
-	u.want(125, "consort run -d local:~/out job", `different versions of "z/0"`)
+	for range 2 {
+		u.want(125, "consort run --name clash -d local:~/out job", `different versions of "z/0"`)
+	}
 }
 
 // TestStoreAfterOnlyFailed repeats one task with a project that already has the chunks of the other tasks.

@@ -49,4 +49,3 @@ func TestSuccessWithoutGit(t *testing.T) {
 		`+commitAll+"consort run -q v.sh", "Warning: the job has called git", "add --with .git")
 	u.ok(in+"consort run v.sh", "!Warning")
 }
-

@@ -50,7 +50,7 @@ func TestNewRowsGetNewFiles(t *testing.T) {
 	u.ok(`echo A >a.cal; echo 'cat *.cal >out; test $1 != 4' >a.sh`)
 	rows := func(options string) string { return "consort run -q --name s " + options + " a.sh {x}" }
 	u.ok(rows("--each x=1,2") + "; echo B >b.cal")
-	u.ok(rows("--each x=1,2"), "newer than the sweep")
+	u.ok(rows("--each x=1,2"), "created without these files")
 	u.ok(rows("--each x=1,2,3")+"; cat s/3/out", "A\nB", "completed rows have run without these files")
 	u.want(125, "echo C >a.cal; "+rows("--without a.cal --each x=3,5"), "has changed: a.cal", "Nothing was started")
 
@@ -73,7 +73,7 @@ func TestRetractedInputNeedsConsent(t *testing.T) {
 	u.ok(`rm copy.txt out; echo 'date +%N >new' >make.sh; echo 'cat more >old; date +%N >>more' >add.sh; echo 0 >more
 		consort run -q make.sh; consort prov retract new --reason wrong --yes; consort run -q make.sh`)
 	u.ok("consort run -q add.sh; consort prov retract more --reason wrong --yes; rm old")
-	u.want(125, "consort run -q add.sh", "has read the retracted file more")
+	u.want(125, "consort run --attach $(consort run -q --detach add.sh)", "has read the retracted file more")
 }
 
 func TestRemovedInputDoesNotComeBack(t *testing.T) {

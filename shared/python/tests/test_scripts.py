@@ -162,7 +162,7 @@ def test_output_of_a_trial_job_is_no_edit(c, name):
     script("mkdir -p figs; echo $1 >figs/trace.txt")
     scan()
     c.run("fit.sh", 2).wait()
-    with pytest.warns(consort.ConsortWarning, match="newer than the sweep"):
+    with pytest.warns(consort.ConsortWarning, match="created without these files"):
         scan()
 
     Path("figs/trace.txt").write_text("edited")

@@ -78,17 +78,24 @@ func deliverWithStores(
 			omitted[f.output] = f.isPassedOn() || f.isMark() && f.hashIn(ctx, to.Dir) != ""
 		}
 	}
-	if unfit == nil && owners[task] != ownJob && strings.HasPrefix(owners[task], array+" ") {
+	hasCompleted := strings.HasPrefix(owners[task], array+" ")
+	var conflict string
+	switch {
+	case unfit != nil:
+		conflict = fmt.Sprintf("the store %.300s has other metadata or another version than this task; run all tasks "+
+			"with --again", unfit[0])
+	case contested != nil && !hasCompleted:
+		conflict = fmt.Sprintf("two tasks have written different versions of %.300s; give each task its own chunks", contested[0])
+	}
+	if conflict != "" {
+		o.Lacks("%s", conflict)
+		to.Removed = nil
+		return deliverAside(ctx, o, to, outputs)
+	}
+
+	if hasCompleted && owners[task] != ownJob {
 		o.Notes.Add("this task has completed before, and the chunks that it has not written again are still in the " +
 			"store; to begin a new store, run all tasks with --again")
-	}
-	o.Notes.List("these stores lack the changes of earlier tasks, which had other metadata or another version of the store; "+
-		"run all tasks with --again", unfit, "")
-	if unfit != nil {
-		o.Lacks("the store %.300s lacks the changes of earlier tasks; run all tasks with --again", unfit[0])
-	}
-	if contested != nil && !strings.HasPrefix(owners[task], array+" ") {
-		o.Lacks("two tasks have written different versions of %.300s; give each task its own chunks", contested[0])
 	}
 	o.Notes.List("another task, or an earlier run of this one, has changed these files of a store too", contested, "")
 	d, report, err := to.Deliver(ctx, slices.DeleteFunc(outputs, func(f *delivery.File) bool { return omitted[f] }))

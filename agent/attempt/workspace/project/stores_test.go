@@ -15,8 +15,8 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		create   = "mkdir z; echo m >z/.zarray; "
 		group    = "mkdir -p z/$a; echo g >z/.zgroup; echo m >z/$a/.zarray; echo $a >z/$a/0"
 		table    = "mkdir z; echo t | tee z/table.dat z/table.info; "
-		conflict = `too: "z/0"`
-		whole    = "lack the changes of earlier tasks"
+		conflict = `different versions of "z/0"`
+		whole    = "other metadata or another version"
 	)
 	given := []string{"z/.zarray", "m", "z/0", "old", "z/1", "old"}
 	type task struct {
@@ -24,9 +24,8 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		files          []string
 	}
 	for name, c := range map[string]struct {
-		tasks              []task
-		want, backup, note string
-		fails              bool // without a note
+		tasks                 []task
+		want, backup, failure string
 	}{
 		"each task creates the store": {
 			tasks: []task{{"s1", create + "echo a >z/0", nil}, {"s1", create + "echo b >z/1", nil}},
@@ -54,11 +53,11 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		},
 		"another version was submitted": {
 			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo c >z/2", given[:2]}},
-			want:  ".zarray:m 2:c", backup: "j1/z/.zarray:m j1/z/0:a j1/z/1:old", note: whole,
+			want:  ".zarray:m 0:a 1:old", backup: "j1-own/z/2:c", failure: whole,
 		},
 		"changed metadata": {
 			tasks: []task{{"s1", "echo a >z/0", given[:2]}, {"s1", "echo n >z/.zarray; echo b >z/1", given[:2]}},
-			want:  ".zarray:n 1:b", backup: "j1/z/.zarray:m j1/z/0:a", note: whole,
+			want:  ".zarray:m 0:a", backup: "j1-own/z/.zarray:n j1-own/z/1:b", failure: whole,
 		},
 		"failed task": {
 			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "rm z/0; echo n >z/.zarray; echo b >z/1 # fails", given}},
@@ -74,7 +73,7 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		},
 		"two tasks write one file": {
 			tasks: []task{{"s1", "mkdir z; echo a >z/f", nil}, {"s1", "mkdir z; echo b >z/f", nil}},
-			want:  "f:b", backup: "j1/z/f:a", fails: true,
+			want:  "f:b", backup: "j1/z/f:a", failure: `different versions of "z/f"`,
 		},
 		"two tasks write the same": {
 			tasks: []task{{"s1", "mkdir z; echo a >z/f", nil}, {"s1", "mkdir z; echo a >z/f", nil}},
@@ -86,20 +85,19 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 		},
 		"two tasks write one chunk": {
 			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "echo b >z/0", given}},
-			want:  ".zarray:m 0:b 1:old", backup: "j1/z/0:a", note: conflict,
+			want:  ".zarray:m 0:a 1:old", backup: "j1-own/z/0:b", failure: conflict,
 		},
 		"a written chunk is removed": {
 			tasks: []task{{"s1", "echo a >z/0", given}, {"s1", "rm z/0", given}},
-			want:  ".zarray:m 0:a 1:old", note: conflict,
+			want:  ".zarray:m 0:a 1:old", failure: conflict,
 		},
 		"a removed chunk is written": {
 			tasks: []task{{"s1", "rm z/0", given}, {"s1", "echo b >z/0", given}},
-			want:  ".zarray:m 0:b 1:old", note: conflict,
+			want:  ".zarray:m 1:old", backup: "j1-own/z/0:b", failure: conflict,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, notes := t.TempDir(), ""
-			hasFailed := false
+			dir, failures := t.TempDir(), ""
 			for i, task := range c.tasks {
 				j := jobtest.New(t)
 				j.Lease.Job = fmt.Sprint("j", i)
@@ -117,20 +115,16 @@ func TestTasksFillStoreAtSite(t *testing.T) {
 				for range 2 { // as after a restart of the agent
 					workspacetest.WantOutputs(t, newCopy(j), b, e)
 				}
-				notes += jobtest.Notes(j) + "\n"
-				hasFailed = hasFailed || e.Lack != nil
+				if e.Lack != nil {
+					failures += e.Lack.Error()
+				}
 			}
-			if hasFailed != (c.note != "" || c.fails) {
-				t.Errorf("a task has failed: %t, want the opposite", hasFailed)
+			if !strings.Contains(failures, c.failure) || c.failure == "" && failures != "" {
+				t.Errorf("got the failures %q, want %q", failures, c.failure)
 			}
 
 			wantFiles(t, dir+"/z", c.want)
 			wantFiles(t, dir+"/.consort-replaced", c.backup)
-			for _, note := range []string{conflict, whole} {
-				if strings.Contains(notes, note) != (note == c.note) {
-					t.Errorf("got the notes %q, want %q and no other warning", notes, c.note)
-				}
-			}
 		})
 	}
 }

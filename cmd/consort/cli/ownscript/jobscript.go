@@ -16,12 +16,9 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/lazyregexp"
 	"consort/shared/sbatch"
-	"consort/shared/userapi"
 )
 
 var ofOtherSystems = lazyregexp.New(`(?m)^#(PBS|OAR|BSUB|\$) +-`)
-
-var submitsJobs = lazyregexp.New(`(?m)^\s*(\w+=\$\()?sbatch `)
 
 // bindJobScript chooses the site of a job script, and keeps what the command has asked for.
 func (s *Script) bindJobScript(context.Context) error {
@@ -55,11 +52,6 @@ func (s *Script) obeyDirectives() error {
 		return s.leaveToSlurm()
 	}
 
-	isObserved := slices.ContainsFunc(a.Sites, func(site userapi.Site) bool { return a.hasSlurm(site.Name) })
-	if a.InPlace == nil && !isObserved && submitsJobs.Match(j.text) {
-		s.Notef("Warning: %s calls sbatch. The job's directory is deleted when the job ends, so those sbatch "+
-			"calls need --wait or --chdir.", j.name)
-	}
 	switch {
 	case j.header.Skipped != nil:
 		return fmt.Errorf("%s, line %d: sbatch would ignore this #SBATCH line, because it is indented or follows a "+

@@ -117,6 +117,12 @@ func (s *Script) variablesOf(ctx context.Context, list *lists.List) (map[string]
 		return nil, nil
 	}
 
+	for _, name := range names {
+		if err := checkVariableName(name); err != nil && s.Earlier == nil {
+			return nil, fmt.Errorf("%s: %w; take that variable out of the list", list.VariablesFile, err)
+		}
+	}
+
 	all := strings.Join(names, ", ")
 	why := s.whyPrivate(ctx, list.VariablesFile)
 	switch {

@@ -29,7 +29,7 @@ func (s *Script) Continue(earlier *definition.Bundle, folder script.Folder) (asi
 // HasExtraFiles reports whether any extra is a file that the job gets. After Continue, that is false for a sweep that
 // was stored without extras.
 func (s *Script) HasExtraFiles() bool {
-	return s.files.Extras(func(_ string, f selection.File) bool { return !f.Info.IsDir() }) != nil
+	return s.files.Paths(func(_ string, f selection.File) bool { return f.Reason.IsExtra() && !f.Info.IsDir() }) != nil
 }
 
 // Renew ends Continue, because the sweep gets a new version.
@@ -118,17 +118,13 @@ func (s *Script) WarnOfOutdated() {
 	if c == nil {
 		return
 	}
-	if s.aside != nil {
-		s.Insistf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
-			"--only-failed: %s", project.Some(s.aside))
-	}
 	if c.Minor != nil {
 		s.Insistf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
 			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(c.Minor))
 	}
-	if c.added != nil {
-		s.Insistf("Warning: these files are newer than the sweep, so its rows get them only with %s or --only-failed: %s",
-			s.RerunFlag(), project.Some(slices.Sorted(slices.Values(c.added))))
+	if newer := slices.Sorted(slices.Values(slices.Concat(c.added, s.aside))); newer != nil {
+		s.Insistf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
+			"--only-failed: %s", project.Some(newer))
 	}
 }
 

@@ -92,9 +92,7 @@ func (s *Script) readVariable(text string) error {
 func (s *Script) environment() map[string]string {
 	all := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(s.listedVariables)) {
-		if err := checkVariableName(name); err != nil {
-			s.Notef("Warning: a variable in the dependency list is left out: %v", err)
-		} else if name != pythonPathName && !slices.Contains(s.SecretNames, name) {
+		if checkVariableName(name) == nil && name != pythonPathName && !slices.Contains(s.SecretNames, name) {
 			all[name] = escape(s.listedVariables[name])
 		}
 	}

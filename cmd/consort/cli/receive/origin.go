@@ -45,6 +45,8 @@ type Origin struct {
 	IsRepeatable bool   `json:"isRepeatable,omitempty"` // see ownscript.Command
 	Federation   string `json:"federation,omitempty"`   // the id of the cluster that has the job
 
+	Retracted []string `json:"retracted,omitempty"` // the script's own old outputs, which the job must not read
+
 	Checkpoints project.Checkpoints `json:"checkpoints,omitempty"`
 
 	Stdout       string          `json:"stdout,omitempty"` // the path of ">table.dat", if that file is an output

@@ -96,11 +96,6 @@ func (l *List) Drop(why Reason, paths []string) *List {
 	return next
 }
 
-// Extras returns some of the extras, sorted.
-func (l *List) Extras(isWanted func(string, File) bool) []string {
-	return l.Paths(func(p string, f File) bool { return f.Reason.IsExtra() && isWanted(p, f) })
-}
-
 // ForSweep returns the list for the further rows of a stored sweep. It lacks the extras that the sweep does not have;
 // aside has those that are files.
 func (l *List) ForSweep(folder script.Folder) (_ *List, aside []string) {
@@ -141,4 +136,3 @@ func (l *List) Entry(p string, f File) filelist.Entry {
 	}
 	return filelist.Entry{Path: stored, SHA256: f.SHA256, Size: f.Info.Size()}
 }
-
