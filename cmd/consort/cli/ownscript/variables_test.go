@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/shared/definition"
 )
 
@@ -70,8 +71,9 @@ func TestOptionOverridesListedVariable(t *testing.T) {
 	if want := map[string]string{"BAND": "g", "FORM": "{{x}"}; !maps.Equal(d.Run.Environment, want) {
 		t.Errorf("got %v, want %v", d.Run.Environment, want)
 	}
-	if !strings.Contains(p.notes, `left out: "PATH"`) {
-		t.Errorf("got %q, want a note about PATH", p.notes)
+	list := &lists.List{Variables: map[string]string{"PATH": "/bin"}}
+	if _, err := s.variablesOf(t.Context(), list); err == nil || !strings.Contains(err.Error(), `"PATH"`) {
+		t.Errorf("got the error %v, want a refusal of PATH", err)
 	}
 }
 
