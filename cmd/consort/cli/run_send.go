@@ -168,25 +168,21 @@ func (r *scriptRun) announce(ctx context.Context, files filelist.List, all int) 
 		paths = append(paths, e.Path)
 	}
 	what := fmt.Sprintf("%d of %s, %s: %s", len(files), countFiles(int64(all)), bytesText(files.Size()), project.Some(paths))
-	doubt := r.script.Doubt
-	help := "Leave files out with --without PATTERN."
-	if (selection.Amount{Bytes: files.Size(), Files: len(files)}).IsLarge() && !r.acceptsLarge {
-		doubt = cmp.Or(doubt, "uploads over 100 MB or 5,000 files need confirmation")
-		help = r.script.AdviceOnSize(files)
-	}
+	const limit = "uploads over 100 MB or 5,000 files need confirmation"
+	isLarge := selection.Amount{Bytes: files.Size(), Files: len(files)}.IsLarge()
 	isFirst := len(r.record.Steps()) == 0
 	switch {
 	case r.flags.dryRun:
 		r.notify("This command would upload %s", what)
-	case doubt == "" || r.yes:
+	case !isLarge || r.yes || r.acceptsLarge:
 		if files.Size() > noticedBytes || isFirst {
 			r.notify("Uploading %s", what)
 		}
-	case r.canAsk() && r.agrees(ctx, "This command would upload "+what+"; "+doubt+". Continue?"):
+	case r.canAsk() && r.agrees(ctx, "This command would upload "+what+"; "+limit+". Continue?"):
 		r.acceptsLarge = true
 	default:
-		return &advice{fmt.Errorf("this command would upload %s; %s", what, doubt),
-			strings.TrimSpace("Nothing was uploaded. Confirm with --yes. " + help)}
+		return &advice{fmt.Errorf("this command would upload %s; %s", what, limit),
+			strings.TrimSpace("Nothing was uploaded. Confirm with --yes. " + r.script.AdviceOnSize(files))}
 	}
 	return nil
 }

@@ -71,3 +71,11 @@ func TestProjectIsNeverTrimmed(t *testing.T) {
 
 	u.want(125, `printf '[run]\nwith = ["gone"]\n' >../consort.toml; consort run true`, "run.with: these paths do not exist: gone")
 }
+
+func TestPrintedOptionsReachNestedRepository(t *testing.T) {
+	testenv.Need(t, "git")
+	u := atDev(t)
+	u.ok("git init -q; echo ext >.gitignore; git init -q ext; echo '*.key' >ext/.gitignore; touch ext/{a.key,b}")
+	u.want(125, "consort run --with-ignored ext true", "--with-ignored 'ext/*.key'")
+	u.ok("consort run --with-ignored 'ext/*.key' sh -c 'echo */*'", "ext/a.key ext/b")
+}

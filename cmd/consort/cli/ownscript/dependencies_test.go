@@ -46,6 +46,7 @@ func readWithLists(t *testing.T, c Command, files ...string) (*Script, *strings.
 	notes := new(strings.Builder)
 	c.Reporter = news.New(func(line string) { fmt.Fprintln(notes, line) })
 	c.IsDryRun = true
+	c.IsConfirmed = true // git is not in PATH
 	c.Dir = filepath.Join(top, "paper", "scripts")
 	c.Key = "ed25519:" + strings.Repeat("A", 43)
 	if c.Account == nil {

@@ -112,9 +112,6 @@ func (s *Script) selectFiles(ctx context.Context) error {
 		request.Imported = s.importedFiles()
 		request.OutputDirs = s.outputDirs()
 	}
-	if s.Sweep != "" {
-		request.Code = s.ownCode()
-	}
 
 	list, err := s.selectWithDecisions(ctx, request)
 	if err != nil {
@@ -125,7 +122,6 @@ func (s *Script) selectFiles(ctx context.Context) error {
 			return fmt.Errorf("%s: there is no such file or directory; paths are relative to the working directory", cell)
 		}
 	}
-	s.Doubt = list.Doubt
 	s.Origin.LeftOut = list.LeftOutOfDatasets()
 	s.selected = list
 	return s.use(list)

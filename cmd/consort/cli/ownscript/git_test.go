@@ -24,9 +24,11 @@ func TestRepositoryOfAnotherAccount(t *testing.T) {
 
 	t.Setenv("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1")
 	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
-	s := p.mustRead(Command{})
-	s.gitState(t.Context(), nil)
-	if !strings.Contains(s.Doubt, "safe.directory") || !strings.Contains(p.notes, "safe.directory") {
-		t.Errorf("got the question %q and the notes %q, want git's advice in both", s.Doubt, p.notes)
+	if _, err := p.read(Command{IsConfirmed: true}); err == nil || !strings.Contains(err.Error(), "safe.directory") {
+		t.Errorf("got the error %v, want git's advice", err)
+	}
+	p.mustRead(Command{OnlyNamed: true}).gitState(t.Context(), nil)
+	if !strings.Contains(p.notes, "safe.directory") {
+		t.Errorf("got the notes %q, want git's advice", p.notes)
 	}
 }

@@ -37,6 +37,7 @@ func (s *Script) selectWithDecisions(ctx context.Context, request selection.Requ
 		}
 	}
 	request.Decide = func(undecided []selection.Undecided) (*history.Decisions, error) {
+		s.record(top, decisions) // also if the command ends here
 		answers, err := s.Ignored.Ask(undecided)
 		if answers == nil {
 			return nil, err

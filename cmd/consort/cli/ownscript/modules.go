@@ -122,15 +122,6 @@ func (s *Script) isHiddenUnasked(p string) bool {
 	return false
 }
 
-// ownCode joins the command, the script and the modules next to it.
-func (s *Script) ownCode() []byte {
-	code := []byte(s.Line())
-	for _, p := range append(s.modules([]byte(s.codeOf(s.main))), s.main) {
-		code = append(code, "\n"+s.codeOf(p)...)
-	}
-	return code
-}
-
 func (s *Script) codeOf(p string) string {
 	text, _ := project.ReadStart(s.local(p), MaxSource) // the job reports a module that it lacks
 	return usertext.Decode(text)

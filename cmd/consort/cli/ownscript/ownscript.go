@@ -84,7 +84,7 @@ type Command struct {
 
 	StateDir     string // has the client's records; empty: none are kept
 	OnlyNamed    bool   // only the script, its modules and the named files are uploaded
-	IsConfirmed  bool   // the user accepts Script.Doubt
+	IsConfirmed  bool   // see selection.Request
 	IsRepeatable bool   // the same command again must find the same job, so it gets no newer products
 
 	// SkipsNotebooks is for a caller that may be a notebook, which Jupyter saves at any time. A kernel does not know its
@@ -97,7 +97,6 @@ type Script struct {
 	Command
 	Origin receive.Origin
 	Folder script.Folder
-	Doubt  string // why the user must agree before anything is sent
 
 	// Earlier is the stored version of the sweep that the command continues, or nil. A default that this version has
 	// not used stays off, so that an upgrade of the client is no edit.

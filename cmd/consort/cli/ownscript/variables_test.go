@@ -8,6 +8,7 @@ import (
 
 	"consort/cmd/consort/cli/ownscript/lists"
 	"consort/shared/definition"
+	"consort/shared/packages/wanted"
 )
 
 func withVariables(c Command, variables map[string]string) Command {
@@ -71,7 +72,7 @@ func TestOptionOverridesListedVariable(t *testing.T) {
 	if want := map[string]string{"BAND": "g", "FORM": "{{x}"}; !maps.Equal(d.Run.Environment, want) {
 		t.Errorf("got %v, want %v", d.Run.Environment, want)
 	}
-	list := &lists.List{Variables: map[string]string{"PATH": "/bin"}}
+	list := &lists.List{List: &wanted.List{Variables: map[string]string{"PATH": "/bin"}}}
 	if _, err := s.variablesOf(t.Context(), list); err == nil || !strings.Contains(err.Error(), `"PATH"`) {
 		t.Errorf("got the error %v, want a refusal of PATH", err)
 	}

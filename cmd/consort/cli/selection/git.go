@@ -30,7 +30,7 @@ type ignoredPath struct {
 // gitName makes an absolute path comparable, because git on macOS composes accents and the file system need not.
 func gitName(local string) string { return norm.NFC.String(local) }
 
-// askGit adds what git ignores in a folder. If git cannot say that, the user decides.
+// askGit adds what git ignores in a folder. If git cannot say that, checkGit decides.
 func (w *walk) askGit(dir string) {
 	local := delivery.WithoutLinks(w.Local(dir))
 	hasRepository := project.RepositoryOf(local) != ""
@@ -54,13 +54,26 @@ func (w *walk) askGit(dir string) {
 // noteIgnored takes an answer of git about a folder.
 func (w *walk) noteIgnored(dir string, asked gitDir, listed []string, err error) {
 	if err != nil {
-		w.Doubt = fmt.Sprintf("git could not list the files that it ignores (%v)", err)
+		w.doubt = fmt.Errorf("git could not list the files that it ignores (%w)", err)
 	}
 	for i, p := range listed {
 		if !strings.HasSuffix(p, "/") || i+1 == len(listed) || !strings.HasPrefix(listed[i+1], p) { // else only its files are
 			w.ignored[gitName(w.Local(path.Join(dir, p)))] = ignoredPath{asked, path.Clean(p)}
 		}
 	}
+}
+
+// checkGit fails if the job may get ignored files without the user's consent.
+func (w *walk) checkGit() error {
+	switch {
+	case w.doubt == nil:
+		return nil
+	case w.Decisions.LeavesOthers || w.declinedPatterns() != nil:
+		return fmt.Errorf("%w, so they cannot be left out; repair that, or add --only-named", w.doubt)
+	case !w.IsConfirmed:
+		return fmt.Errorf("%w; repair that, or add --yes to upload them all", w.doubt)
+	}
+	return nil
 }
 
 // ignoredAs returns how git ignores an entry of a directory that the walk has entered. A link is also ignored if its

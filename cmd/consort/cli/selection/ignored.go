@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"path"
 	"path/filepath"
 	"slices"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
@@ -90,7 +92,6 @@ func (w *walk) addIgnored() error {
 
 // addAdmitted adds the paths whose pattern is to be sent, and returns the others.
 func (w *walk) addAdmitted() (others []*skippedPath, _ error) {
-	isMatched := map[string]bool{}
 	for len(w.pending) > 0 { // an admitted directory can have a repository of its own
 		next := w.pending
 		w.pending = nil
@@ -99,7 +100,7 @@ func (w *walk) addAdmitted() (others []*skippedPath, _ error) {
 		}
 
 		for _, s := range next {
-			isMatched[s.pattern] = true
+			w.patterns[s.pattern] = true
 			if !w.Decisions.IsSent[s.pattern] {
 				others = append(others, s)
 			} else if err := w.addEntry(s.path, s.entry, Admitted, s.above); err != nil {
@@ -108,13 +109,84 @@ func (w *walk) addAdmitted() (others []*skippedPath, _ error) {
 		}
 	}
 
+	return others, nil
+}
+
+// checkWanted refuses a mistyped pattern. An undecided directory can have a repository with further patterns.
+func (w *walk) checkWanted() error {
 	for _, pattern := range w.Wanted {
-		if !isMatched[pattern] {
-			return nil, fmt.Errorf("--with-ignored %s: git ignores no file of the project by this pattern; --dry-run "+
-				"lists the patterns, and --with uploads a path", shellword.Quote(pattern))
+		if !w.patterns[pattern] && !w.OnlyNamed && w.undecided == nil {
+			return fmt.Errorf("--with-ignored %s: git ignores no file of the project by this pattern; --dry-run lists "+
+				"the patterns, and --with uploads a path", shellword.Quote(pattern))
 		}
 	}
-	return others, nil
+	return nil
+}
+
+// declinedPatterns returns those whose files the user wants to keep here.
+func (w *walk) declinedPatterns() (patterns []string) {
+	for pattern, isSent := range w.Decisions.IsSent {
+		if !isSent {
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
+}
+
+// checkArguments looks at the ignored files in the directories that arguments name. Such an argument can be a mere
+// word, as in "--mode train".
+func (w *walk) checkArguments() error {
+	met := slices.DeleteFunc(w.inArguments, func(s *skippedPath) bool { return !w.Has(s.path) || w.isNamedItself(s.path) })
+	if w.OnlyNamed {
+		return nil
+	}
+	if err := w.namePatterns(met); err != nil {
+		return err
+	}
+	for _, s := range met {
+		w.patterns[s.pattern] = true
+		switch isSent, isDecided := w.Decisions.IsSent[s.pattern]; {
+		case !isDecided:
+			w.remarks.Add(news.Urgent("Warning: git ignores these files, but they are uploaded because an argument "+
+				"names their directory"), s.path)
+		case !isSent:
+			return errContradiction(s.path, "an argument names its directory", s.pattern)
+		}
+	}
+	return nil
+}
+
+// checkLinkedDirs applies the declined patterns behind links that leave the project, where git does not look.
+func (w *walk) checkLinkedDirs() error {
+	declined := w.declinedPatterns()
+	isOutward := map[string]bool{}
+	for _, p := range w.links {
+		if declined != nil && !w.IsInProject(w.Shown(delivery.WithoutLinks(w.Local(p)))) {
+			isOutward[p] = true
+		}
+	}
+	if len(isOutward) == 0 {
+		return nil
+	}
+
+	for _, p := range w.files() {
+		if !hasAny(isOutward, slices.Collect(project.WithFolders(path.Dir(p)))) || w.isNamedItself(p) {
+			continue
+		}
+		for _, pattern := range declined {
+			if isMatch, _ := path.Match(pattern, path.Base(p)); isMatch {
+				return errContradiction(p, "a symbolic link leads to it", pattern)
+			}
+		}
+	}
+	return nil
+}
+
+func (w *walk) isNamedItself(p string) bool { return w.visited[p] || w.isNamedByWith(p) }
+
+func errContradiction(p, why, pattern string) error {
+	return fmt.Errorf("the job would get %s, because %s, but you have decided to leave out %s; add --with %s or --without %s",
+		p, why, pattern, shellword.Quote(path.Dir(p)), shellword.Quote(path.Base(pattern)))
 }
 
 // measure helps the user to decide, so it passes over what it cannot read.
@@ -123,6 +195,9 @@ func (w *walk) measure(paths []string) (sum Amount) {
 		_ = filepath.WalkDir(delivery.WithoutLinks(w.Local(p)), func(_ string, e fs.DirEntry, err error) error {
 			if sum.Files > filelist.MaxFiles || w.ctx.Err() != nil {
 				return fs.SkipAll
+			}
+			if err == nil && e.IsDir() && e.Name() == ".git" {
+				return fs.SkipDir
 			}
 			if err != nil || e.IsDir() {
 				return nil

@@ -127,3 +127,50 @@ func TestDecisionAlsoHoldsForPackage(t *testing.T) {
 		t.Errorf("got the undecided files %q and the error %v, want no second question", paths, err)
 	}
 }
+
+func TestDeclinedFilesHaveNoSideDoor(t *testing.T) {
+	for _, c := range []struct {
+		files string
+		names []Name
+	}{
+		{files: "mkdir work/d; touch work/d/a.key", names: []Name{{"d", Named}}},
+		{files: "mkdir ~/store; touch ~/store/a.key; ln -s ~/store work/d"},
+	} {
+		r := newProject(t, inRepository("echo '*.key' >.gitignore; "+c.files))
+		r.Decisions.IsSent = map[string]bool{"*.key": false}
+		r.Names = append(r.Names, c.names...)
+		if _, err := Select(t.Context(), r); err == nil || !strings.Contains(err.Error(), "--with d or --without '*.key'") {
+			t.Errorf("after %s: got the error %v, want a refusal of d/a.key", c.files, err)
+		}
+
+		r.Names = append([]Name{WorkingDir, {"d", With}}, c.names...)
+		if list := mustSelect(t, r); !list.Has("d/a.key") {
+			t.Errorf("after %s: --with d sends %q, want d/a.key", c.files, sentPaths(list))
+		}
+	}
+}
+
+func TestAdmittedOutputsOfOtherCommandsAreSent(t *testing.T) {
+	r := newProject(t, "git init -q; echo '*.dat' >.gitignore; touch a.dat")
+	r.Produced.Files = map[string]history.ProducedFile{r.Local("a.dat"): {Grant: history.Grant{Command: "gen", Main: "make"}}}
+	r.Main = "make"
+	r.Results = r.Local("out")
+	if list := mustSelect(t, r); list.Has("a.dat") || !strings.Contains(notesOf(list), "add --with: a.dat") {
+		t.Errorf("sent %q with the notes %q, want a warning in place of the trial's output", sentPaths(list), notesOf(list))
+	}
+
+	r.Decisions.IsSent = map[string]bool{"*.dat": true}
+	if list := mustSelect(t, r); !list.Has("a.dat") {
+		t.Errorf("sent %q, want a.dat, whose pattern the user has admitted", sentPaths(list))
+	}
+}
+
+func TestWithoutGitNothingIsSentUnasked(t *testing.T) {
+	r := newProject(t, "git init -q; echo key >.gitignore; touch key")
+	t.Setenv("PATH", "")
+	if _, err := Select(t.Context(), r); err == nil || !strings.Contains(err.Error(), "--yes") {
+		t.Errorf("got the error %v, want one that asks for --yes", err)
+	}
+	r.IsConfirmed = true
+	mustSelect(t, r)
+}

@@ -26,7 +26,6 @@ type File struct {
 type List struct {
 	Request
 	Modules []string // those of Imported that belong to the script's source
-	Doubt   string   // why the user must agree before anything is sent
 
 	sent    map[string]File
 	leftOut map[string]Reason

@@ -2,7 +2,6 @@ package selection
 
 import (
 	"context"
-	"errors"
 	"io/fs"
 	"os"
 	"path"
@@ -32,9 +31,6 @@ func (l *List) WithheldFromPackage(ctx context.Context, local string) (func(file
 	if err != nil {
 		return nil, err
 	}
-	if own.Doubt != "" && !l.IsConfirmed {
-		return nil, errors.New(own.Doubt)
-	}
 
 	dir := l.Shown(local)
 	without := l.withoutInside(dir)
@@ -61,8 +57,13 @@ func (l *List) WithheldFromPackage(ctx context.Context, local string) (func(file
 
 func (l *List) walkPackage(ctx context.Context, local string) (*walk, error) {
 	own := newWalk(ctx, Request{Dir: project.Dir{Here: local}, Results: local, Own: l.Own, Secret: l.Secret})
+	own.IsConfirmed = l.IsConfirmed
+	own.Decisions = l.Decisions
 	l.addOuterPatterns(own)
-	return own, own.addByDefault(".")
+	if err := own.addByDefault("."); err != nil {
+		return nil, err
+	}
+	return own, own.checkGit()
 }
 
 // withoutInside returns the patterns of --without that do not exclude the whole directory of a package.

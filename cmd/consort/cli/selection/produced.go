@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 )
@@ -17,7 +18,7 @@ import (
 func (w *walk) judge(resolved string, info fs.FileInfo) File {
 	if database := delivery.DatabaseOf(resolved); delivery.IsLocalDatabase(database) { // a journal can have its newest rows
 		its, err := os.Stat(database)
-		if err == nil && !w.isKeptBack(database) && w.judge(database, its).Reason.IsSent() {
+		if err == nil && w.whyKeptBack(database) == 0 && w.judge(database, its).Reason.IsSent() {
 			return File{Info: info, Reason: Companion}
 		}
 	}
@@ -40,30 +41,29 @@ func (w *walk) judge(resolved string, info fs.FileInfo) File {
 	return File{}
 }
 
-// isEarlierResult reports whether an absolute path without links is an output in the directory of a job's -d.
-func (w *walk) isEarlierResult(resolved string) bool {
-	_, isOutput := w.Produced.Files[resolved]
-	return isOutput && w.Sweep == "" && w.isInResults(w.Shown(resolved))
-}
-
-// isKeptBack reports whether an ignored output would make a variation resume from a trial run, or would keep a repeated
-// command from finding its job.
-func (w *walk) isKeptBack(resolved string) bool {
+// whyKeptBack judges an ignored file, or one in the directory of -d, by its absolute path without links. An output must
+// not make a variation resume from a trial run, or keep a repeated command from finding its job.
+func (w *walk) whyKeptBack(resolved string) Reason {
 	made, isOutput := w.Produced.Files[resolved]
 	if !isOutput {
-		return false
+		return 0
 	}
-	if w.isEarlierResult(resolved) || w.IsVariation() && made.Main != "" && made.Main == w.Main {
-		return true
-	}
-	if !w.IsRepeatable {
-		return false
-	}
-
+	isOfCommand := made.Command == w.CommandID
+	isOfTrial := w.IsVariation() && w.isOfScript(made)
 	first := w.Produced.FirstRuns[w.CommandID]
-	hasRun := !first.IsZero()
-	isOfLaterStep := hasRun && made.Since.After(first) && !w.suppliers[made.Main]
-	return isOfLaterStep || made.Command == w.CommandID
+	isOfLaterStep := w.IsRepeatable && !first.IsZero() && made.Since.After(first) && !w.suppliers[made.Main]
+
+	switch {
+	case w.IsRepeatable && isOfCommand, w.isInResults(w.Shown(resolved)) && (isOfCommand || isOfTrial):
+		return OwnOutput
+	case isOfTrial, isOfLaterStep:
+		return KeptBack
+	}
+	return 0
+}
+
+func (r *Request) isOfScript(made history.ProducedFile) bool {
+	return made.Main != "" && made.Main == r.Main
 }
 
 // findSuppliers returns the other scripts that had outputs before a repeatable command first ran. They are earlier steps.
@@ -87,7 +87,7 @@ func (l *List) TrialOutputs() map[string]bool {
 			continue
 		}
 		made := l.Produced.Files[l.Local(p)]
-		isOwn := made.Main != "" && made.Main == l.Main && made.SHA256 == f.SHA256
+		isOwn := l.isOfScript(made) && made.SHA256 == f.SHA256
 		for part := range project.WithFolders(p) {
 			soFar, isSeen := isOutput[part]
 			isOutput[part] = isOwn && (soFar || !isSeen)
@@ -101,17 +101,25 @@ func (l *List) TrialOutputs() map[string]bool {
 	return isOutput
 }
 
+// findOwnDirs returns the directories with outputs of a sweep's script.
+func (r *Request) findOwnDirs() map[string]bool {
+	dirs := map[string]bool{}
+	for local, made := range r.Produced.Files {
+		for dir := filepath.Dir(local); r.Sweep != "" && r.isOfScript(made) && !dirs[dir]; dir = filepath.Dir(dir) {
+			dirs[dir] = true
+		}
+	}
+	return dirs
+}
+
 // isUnwantedRow reports whether a directory is the row of an earlier sweep that the job gets only on request.
 //
-// A row that is named after a URL can have a key in its name, which would enter this job's record. And a sweep that does
-// not mention the earlier one would copy all its rows for each own row, and would count their removal as an edit.
+// A row that is named after a URL can have a key in its name, which would enter this job's record. And each row of a
+// sweep would copy all rows of the script's earlier sweeps.
 func (w *walk) isUnwantedRow(p string) bool {
 	const schemeEnd = "___" // "://" in the name of a row
-	if delivery.ReadRowFolder(w.Local(p)).Sweep == "" {
-		return false
-	}
-	if strings.Contains(path.Base(p), schemeEnd) {
-		return true
-	}
-	return w.Sweep != "" && !project.HasWord(w.Code, path.Base(path.Dir(p)))
+	mayBeUnwanted := strings.Contains(path.Base(p), schemeEnd) || w.ownDirs[w.Local(p)]
+	return mayBeUnwanted && w.isRow(p)
 }
+
+func (w *walk) isRow(p string) bool { return delivery.ReadRowFolder(w.Local(p)).Sweep != "" }

@@ -46,7 +46,7 @@ const (
 	Home
 	Snapshots
 	Notebook
-	ResultsDir
+	OwnOutput
 	OtherRows
 	MaybeProse
 	Vanished
@@ -82,14 +82,13 @@ var topics = map[Reason]news.Topic{
 	Home:        news.Detail(because + "a job's home directory can contain credentials"),
 	Snapshots:   news.Detail(because + "it holds snapshots of a running job"),
 	Notebook:    news.Detail(because + "a notebook changes whenever it is saved"),
-	ResultsDir:  news.Detail(because + "it is an earlier output in the directory for the results"),
-	OtherRows:   news.Detail(because + "these are the results of another sweep"),
-	KeptBack:    news.Detail(because + "this script or a later step has produced it"),
+	OwnOutput:   news.Detail(because + "this command would write it again"),
 	Vanished:    news.Detail(because + "it was removed meanwhile"),
 
 	Special: {Text: because + "it is a broken or circular symbolic link, a pipe or a device"},
 	MaybeProse: {Text: because + "this word in the shell command may not be a path; if it is a directory that the job " +
 		"needs, write a / after its name"},
+	OtherRows:     news.Urgent("Warning: the job does not get the rows of these sweeps; if it reads them, add --with"),
 	PrivateModule: news.Urgent(because + "git ignores this module or it is behind a symbolic link" + addIt),
 	Edited:        news.Urgent(because + "git ignores it, and it has changed since a job produced it" + addIt),
 	SavedState: news.Urgent("The rows start without these files, which match --checkpoint; if one of them is an input, add " +

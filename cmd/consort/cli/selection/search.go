@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 )
@@ -17,12 +18,16 @@ const (
 	maxOtherEntries = 100_000
 )
 
+var keptBack = news.Urgent("Warning: the job does not get the ignored outputs of earlier runs of this script, or of " +
+	"later steps; if it reads them, add --with")
+
 // search looks into the ignored paths that are not sent. The job gets the outputs of earlier jobs from them, and their
 // directories.
 type search struct {
 	*walk
 
 	promises map[string]bool // directories with produced files below
+	path     string          // that is being searched
 	found    []foundPath
 
 	emptyDirs, otherEntries int
@@ -54,6 +59,7 @@ func newSearch(from *walk) *search {
 
 // run searches one path, and returns what needs the user's decision.
 func (w *search) run(s *skippedPath) (lacking []string) {
+	w.path = s.path
 	w.found = nil
 	w.emptyDirsOfPath = 0
 	lacking = w.visit(s.path, delivery.WithoutLinks(w.Local(s.path)), s.above).lacking
@@ -87,8 +93,12 @@ func (w *search) visit(p, resolved string, above []fs.FileInfo) searched {
 		return searched{}
 	case info.IsDir():
 		return w.visitDir(p, resolved, append(above, info))
-	case w.isKeptBack(resolved):
-		w.leave(p, KeptBack)
+	}
+	if why := w.whyKeptBack(resolved); why != 0 {
+		w.leave(p, why)
+		if why == KeptBack {
+			w.remarks.Add(keptBack, w.path)
+		}
 		return searched{keepsBack: true}
 	}
 
@@ -103,7 +113,7 @@ func (w *search) visit(p, resolved string, above []fs.FileInfo) searched {
 // visitDir adds a directory even without files, because the script may write into it. above ends with the directory.
 func (w *search) visitDir(p, resolved string, above []fs.FileInfo) searched {
 	if w.isUnwantedRow(p) {
-		w.leave(path.Dir(p), OtherRows)
+		w.leave(p, OtherRows)
 		return searched{}
 	}
 

@@ -45,7 +45,6 @@ type Request struct {
 	Image       string // travels as a package
 	Stdout      string // the file that gets the job's standard output; the shell has emptied it
 	Sweep       string // its name
-	Code        []byte // the command, the script and its modules; only for a sweep
 	Checkpoints project.Checkpoints
 
 	Own    []fs.FileInfo // files that belong to the command and not to the script, such as its log
@@ -53,7 +52,7 @@ type Request struct {
 
 	OnlyNamed      bool // the rest of the project is not searched
 	SkipsNotebooks bool // notebooks are sent only by name
-	IsConfirmed    bool // the user accepts List.Doubt
+	IsConfirmed    bool // all files are sent if git cannot say which it ignores
 	IsRepeatable   bool // the same command again must find the same job, so it gets no newer outputs
 
 	Produced  history.Produced
@@ -79,12 +78,16 @@ type walk struct {
 	*List
 	ctx context.Context
 
-	visited   map[string]bool        // named paths
-	ignored   map[string]ignoredPath // by the gitName of the absolute path
-	pending   []*skippedPath
-	undecided []Undecided
-	suppliers map[string]bool // see findSuppliers
-	links     []string        // among the sent paths
+	visited     map[string]bool        // named paths
+	ignored     map[string]ignoredPath // by the gitName of the absolute path
+	pending     []*skippedPath
+	inArguments []*skippedPath  // ignored, but in a directory that an argument names
+	patterns    map[string]bool // that ignore a path
+	undecided   []Undecided
+	suppliers   map[string]bool // see findSuppliers
+	ownDirs     map[string]bool // see findOwnDirs
+	doubt       error           // git could not say what it ignores
+	links       []string        // among the sent paths
 }
 
 func newWalk(ctx context.Context, r Request) *walk {
@@ -92,7 +95,10 @@ func newWalk(ctx context.Context, r Request) *walk {
 		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: news.Notes{},
 		declined: map[string]bool{}, emptyMetadata: map[string]File{},
 	}
-	return &walk{List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]ignoredPath{}, suppliers: r.findSuppliers()}
+	return &walk{
+		List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]ignoredPath{}, patterns: map[string]bool{},
+		suppliers: r.findSuppliers(), ownDirs: r.findOwnDirs(),
+	}
 }
 
 // Select returns the files of a command.
@@ -100,7 +106,7 @@ func Select(ctx context.Context, r Request) (*List, error) {
 	w := newWalk(ctx, r)
 	steps := []func() error{
 		w.addNames, w.addRows, w.addCheckpoints, w.addModules, w.addOutputDirs, w.addRestOfProject, w.addIgnored,
-		w.settleCheckpoints,
+		w.checkGit, w.checkArguments, w.checkLinkedDirs, w.settleCheckpoints,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -119,6 +125,9 @@ func Select(ctx context.Context, r Request) (*List, error) {
 		}
 	}
 
+	if err := w.checkWanted(); err != nil {
+		return nil, err
+	}
 	if len(w.sent) > filelist.MaxFiles && len(w.files()) > filelist.MaxFiles && w.Rows == nil {
 		return nil, w.errTooMany()
 	}

@@ -107,7 +107,7 @@ func TestSelect(t *testing.T) {
 		{name: "without", files: "mkdir d; touch a big.log d/b.log", without: "*.log", sent: "a, d/", why: reasons{"d/b.log": Excluded}},
 		{
 			name: "directory of the results", files: "mkdir -p out/d; touch a out/d/b", results: "out", produced: "out/d/b",
-			sent: "a", note: "for the results: out/d/b",
+			sent: "a", note: "write it again: out/d/b",
 		},
 		{name: "own file among the results", files: "mkdir out; touch out/b", results: "out", sent: "out/, out/b"},
 		{
@@ -160,6 +160,7 @@ func TestSelect(t *testing.T) {
 			r.Rows = c.rows
 			r.Without = strings.Fields(c.without)
 			r.Results = r.Local(c.results)
+			r.CommandID = "earlier"
 			produce(t, &r, c.produced)
 			shell(t, r.Dir, c.then)
 			list := mustSelect(t, r)

@@ -23,6 +23,9 @@ func (w *walk) leave(p string, why Reason) {
 	if p == w.Stdout && why != Excluded {
 		why = Unneeded
 	}
+	if why == OtherRows {
+		p = path.Dir(p)
+	}
 	if old := w.leftOut[p]; old != Excluded && old.Message() == "" {
 		w.leftOut[p] = why
 	}
@@ -186,10 +189,10 @@ func (w *walk) add(p string, why Reason, above []fs.FileInfo) error {
 	info, whyNot := w.inspect(w.Local(p), why.IsNamed(), above)
 	switch {
 	case whyNot != 0 || why.IsNamed():
-	case w.isEarlierResult(w.Local(p)):
-		whyNot = ResultsDir
-	case why == Admitted && w.isKeptBack(w.Local(p)):
-		whyNot = KeptBack
+	case why == Admitted || w.Sweep == "" && w.isInResults(p):
+		if w.whyKeptBack(w.Local(p)) == OwnOutput {
+			whyNot = OwnOutput
+		}
 	}
 	if whyNot != 0 {
 		w.leave(p, whyNot)
@@ -243,8 +246,14 @@ func (w *walk) addContent(dir string, why Reason, above []fs.FileInfo) error {
 			isForResults = isForResults || whyNot == OwnRows || whyNot == OtherRows
 			continue
 		}
-		if as := w.ignoredAs(p, e.Type() == fs.ModeSymlink); as.path != "" && !why.IsNamed() && !w.isJournalOfSent(p, e) {
-			w.skip(&skippedPath{path: p, entry: e, above: slices.Clone(above), as: as})
+		met := skippedPath{path: p, entry: e, as: w.ignoredAs(p, e.Type() == fs.ModeSymlink)}
+		switch {
+		case met.as.path == "", why == With, w.isJournalOfSent(p, e):
+		case why.IsNamed():
+			w.inArguments = append(w.inArguments, new(met))
+		default:
+			met.above = slices.Clone(above)
+			w.skip(new(met))
 			isEmpty = isEmpty && !w.Has(p)
 			continue
 		}
@@ -273,6 +282,9 @@ func (w *walk) addEntry(p string, e fs.DirEntry, why Reason, above []fs.FileInfo
 	if e.Type() == fs.ModeSymlink && w.Exists(p) {
 		w.remarks.Add(news.Aside("Symbolic links are followed, and their targets are uploaded"), p)
 		w.links = append(w.links, p)
+	}
+	if w.Sweep != "" && why == InWorkingDir && e.IsDir() && w.isRow(p) { // a stored sweep continues without it
+		why = Produced
 	}
 	return w.add(p, why, above)
 }
