@@ -37,7 +37,7 @@ func TestFilesGoAndComeBack(t *testing.T) {
 	END`)
 	job := u.ok("consort run -q --detach job.sh")
 	u.want(7, "echo mine >notes; cd /; consort run --attach "+job,
-		"hidden: .bashrc", "code: helper.py, json.py\n", "/gone\n", "notes."+job)
+		"hidden: .bashrc", "code: helper.py, json.py\n", `stay in your folder: "gone"`, "notes."+job)
 	u.ok("test -d deep/empty; grep -r . .", "./notes:mine", "./kept:new", "./deep/file:new", "./helper.py:old", "!.pyc:")
 	u.want(7, "consort run --fetch .bashrc --attach "+job, "Downloaded: .bashrc")
 	u.ok(`consort run -d out sh -c 'cp kept a; cat a >kept'; grep -r . out`, "out/a:new", "out/kept:new", "!out/notes")

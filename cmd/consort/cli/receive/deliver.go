@@ -56,8 +56,12 @@ func (o *Origin) Deliver(ctx context.Context, d *delivery.Delivery, sweep string
 	} else {
 		d.Started = o.Started
 	}
-	if sweep == "" && !o.OnlyAsked {
+	if sweep == "" && (!o.OnlyAsked || o.OwesRemovals) {
 		d.Removed = o.removedBy(out.Job, d.Dir)
+	}
+	o.OwesRemovals = d.Removed != nil && (out.IsIncomplete || slices.ContainsFunc(o.lacking(ctx, held), Withheld.IsLoss))
+	if o.OwesRemovals { // what is missing can be the new name of a removed file
+		d.Removed = nil
 	}
 	hasCompleted := out.Job.Phase == string(uws.Completed)
 	d.Received = o.given(d, func(string) bool { return hasCompleted && !o.HasOtherFiles })

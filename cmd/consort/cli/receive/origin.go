@@ -37,6 +37,7 @@ type Origin struct {
 	LeftOut       []string `json:"leftOut,omitempty"`       // see delivery.Delivery
 	ProjectLevels int      `json:"projectLevels,omitempty"` // how far the top of its git repository is above Here
 	IsDelivered   bool     `json:"isDelivered,omitempty"`   // Results has got all files that were not withheld
+	OwesRemovals  bool     `json:"owesRemovals,omitempty"`  // removed files have stayed, until --fetch brings the missing outputs
 	OnlyAsked     bool     `json:"-"`                       // only the files that Fetch matches are delivered
 
 	OnlyNamed    bool   `json:"onlyNamed,omitempty"`    // see ownscript.Command
