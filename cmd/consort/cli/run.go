@@ -66,7 +66,7 @@ type scriptRun struct {
 	record        *history.Record
 
 	stdout           *streams.Output // nil unless standard output can be an output of the job
-	pipeFault        string          // see watchPipe
+	pipeFault        error           // why a pipe or a file lacks the job's standard output
 	hasWarnedOfInput bool
 
 	sbatchWords      []string

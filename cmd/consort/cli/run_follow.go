@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/receive"
 	"consort/cmd/consort/cli/streams"
 	"consort/shared/userapi"
@@ -33,7 +34,9 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 	r.logEnd = new(logEnd)
 	var logs errgroup.Group
 	var hasEnded atomic.Bool
-	startLogs := sync.OnceFunc(func() {
+	hasLogs := false
+	startLogs := func(id string) {
+		hasLogs = true
 		for stream, to := range map[string]io.Writer{"stdout": r.Out, "stderr": r.Err} {
 			if r.output == jsonFormat {
 				to = r.Err
@@ -63,14 +66,14 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 			}
 			out = io.MultiWriter(out, &r.logTail)
 			logs.Go(func() error {
-				err := errors.Join(r.copyLog(ctx, r.c, job.ID, stream, f, out), closeOut())
+				err := errors.Join(r.copyLog(ctx, r.c, id, stream, f, out), closeOut())
 				if _, isLocal := errors.AsType[*fs.PathError](err); isLocal {
 					cancel(err)
 				}
 				return err
 			})
 		}
-	})
+	}
 
 	sayDirectory := sync.OnceFunc(func() {
 		if r.account.AsWritten {
@@ -91,7 +94,9 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 			}
 			site = info.Site
 			sayDirectory()
-			startLogs()
+			if !hasLogs && !doc.Phase.Final() {
+				startLogs(job.ID)
+			}
 		case doc.Phase == uws.Queued && time.Since(begun) > time.Second:
 			line := safeLine(fmt.Sprintf("Job %s waits: %s", job.ID, cmp.Or(info.Reason, "it is queued")))
 			waiting.rewrites = waiting.rewrites && site == ""                            // the log has the terminal now
@@ -107,16 +112,46 @@ func (r *scriptRun) follow(ctx context.Context, job *userapi.Job, origin *receiv
 		_ = logs.Wait() // they have been stopped
 		return err
 	}
-	startLogs()
-	return logs.Wait()
+	if hasLogs {
+		return logs.Wait()
+	}
+
+	id, err := r.jobWithLogs(ctx, job.ID)
+	if id != "" {
+		startLogs(id)
+		return logs.Wait()
+	}
+	if err == nil && r.isData(r.Out) {
+		r.pipeFault = &advice{
+			errors.New("the standard output is missing, because the job whose results were reused has been deleted or archived"),
+			"Repeat the command without --reuse.",
+		}
+	}
+	return err
+}
+
+// jobWithLogs returns the id of a job that has ended, or that of the job whose results it has reused. It returns "" if
+// the logs of that job are gone.
+func (r *scriptRun) jobWithLogs(ctx context.Context, id string) (string, error) {
+	job, err := r.c.Job(ctx, id)
+	for err == nil && job.ReusedFrom != "" {
+		job, err = history.JobThatRan(ctx, r.c, job)
+	}
+	if err != nil || job.Phase == string(uws.Archived) {
+		return "", err
+	}
+	return job.ID, nil
 }
 
 // watchPipe sets pipeFault if the log differs from the job's output. A pipe cannot be completed or rewound.
 func (r *scriptRun) watchPipe(f *logFlags, job *userapi.Job) {
-	f.onGap = func() { r.pipeFault = "a part of the job's standard output is missing, because the log was too long" }
+	fail := func(why string) {
+		r.pipeFault = &advice{errors.New(why), "Write the output into a file of the project: consort run sh -c 'COMMAND >FILE'"}
+	}
+	f.onGap = func() { fail("a part of the job's standard output is missing, because the log was too long") }
 	f.onRestart = func() error {
 		if job.MaxParts == 0 && r.printed.Size > 0 {
-			r.pipeFault = "the job was started again, so standard output also has what its first attempt printed"
+			fail("the job was started again, so standard output also has what its first attempt printed")
 		}
 		return nil
 	}

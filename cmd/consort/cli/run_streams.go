@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
 	"consort/cmd/consort/cli/streams"
@@ -102,8 +103,8 @@ func (r *scriptRun) checkInput() error {
 	if isUsed || r.hasWarnedOfInput {
 		return nil
 	}
-	hasInput, isCertain := streams.HasInput(r.In)
-	if !hasInput {
+	waiting := streams.WaitsOn(r.In)
+	if waiting == streams.Nothing {
 		return nil
 	}
 
@@ -114,11 +115,17 @@ func (r *scriptRun) checkInput() error {
 		text = "For this kind of job, write: consort run sh -c 'COMMAND <FILE'"
 	}
 	err := errors.New("standard input is not passed to the script")
-	if isCertain {
-		return &advice{err, text + "\nIf the script needs no input, add <" + os.DevNull + " to the command."}
+	noInput := "If the script needs no input, add <" + os.DevNull + " to the command."
+	switch waiting {
+	case streams.Data:
+		return &advice{err, text + "\n" + noInput}
+	case streams.Inherited: // a loop would repeat the warning for each line
+		warning := fmt.Sprintf("Warning: %v %s. %s\n%s", err, safeLine(scriptAmong(r.asked.Words)), text, noInput)
+		r.news.Say(news.Topic{Text: warning, IsUrgent: true, IsAside: true})
+	default:
+		r.hasWarnedOfInput = true
+		r.insist("Warning: %v. %s %s", err, text, noInput)
 	}
-	r.hasWarnedOfInput = true
-	r.insist("Warning: %v. %s", err, text)
 	return nil
 }
 
@@ -176,11 +183,6 @@ func (r *scriptRun) checkStdout(job *userapi.Job, origin *receive.Origin) error 
 		}
 	case origin.Stream != nil && origin.Stream.HasGap:
 		return fmt.Errorf("a part of the job's standard output is missing in %s, because the log was too long", origin.Stdout)
-	case r.pipeFault != "":
-		return &advice{
-			errors.New(r.pipeFault),
-			"Write the output into a file of the project: consort run sh -c 'COMMAND >FILE'",
-		}
 	}
-	return nil
+	return r.pipeFault
 }

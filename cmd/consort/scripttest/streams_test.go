@@ -65,12 +65,17 @@ func TestOtherRedirectionsOnlyGetTheLog(t *testing.T) {
 	u, in := withModel(t)
 	const unused = "standard input is not passed"
 	u.ok(in+`while read -r f; do consort run -q echo $f; done <input.dat >all.txt; cmp all.txt input.dat
-		cat input.dat | while read -r f; do consort run -q echo $f; done | cmp - input.dat
-		cat input.dat | while read -r f; do timeout 600 consort run -q echo $f; done | cmp - input.dat
 		consort run -q echo a >>added.txt; consort run -q echo b >both.txt 2>&1; consort run -q --reuse echo c >reused.txt
 		consort run -q -o json true >job.json; grep -q COMPLETED job.json
 		mkfifo ~/idle; consort run -q true <>~/idle; consort status`,
 		"!Warning", "!all.txt", "!added.txt", "!both.txt", "!reused.txt", "!job.json")
+	u.ok(in+`cat input.dat | while read -r f; do consort run -q echo $f; done 2>~/said | cmp - input.dat
+		cat input.dat | while read -r f; do timeout 600 consort run -q echo $f; done 2>>~/said | cmp - input.dat
+		test $(grep -c Warning ~/said) = 1; cat ~/said`, unused)
+	u.ok(in+"echo 'consort run -q cat; true' >~/wrapper; echo 1 | bash ~/wrapper", unused, "</dev/null")
+	u.ok(in+"seq 3 | { consort run -q wc; true; }", unused)
+	u.ok(in+"seq 3 | { consort run -q sort </dev/null; true; }", "!Warning")
+	u.want(125, in+"timeout 120 sh -c 'until test -e ~/ended; do sleep 0.1; done' | consort run -q sort 2> >(cat >&2; touch ~/ended)", unused)
 	u.want(125, in+"cat input.dat | consort run -q model.sh", unused, "</dev/null", "!pear")
 	u.want(125, in+"cp input.dat ~/outside; consort run -q model.sh <~/outside", unused, "!pear")
 	u.want(125, in+"consort run -q --detach model.sh <input.dat", unused, "sh -c")

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"runtime"
 )
 
 // Input returns the absolute path of a regular file that nobody has begun to read, or "".
@@ -18,14 +17,27 @@ func Input(stream any) string {
 	return pathOf(f, info)
 }
 
-// HasInput reports whether a stream has data that seem to be meant for this command. The list of a "while read" loop is
-// not, and neither is the idle pipe that a workflow tool leaves open. Only Linux can tell these pipes from the others.
-func HasInput(stream any) (hasInput, isCertain bool) {
+// Waiting says whether a stream has data that are meant for this command.
+type Waiting int
+
+// The answers.
+const (
+	Nothing   Waiting = iota // for example the idle pipe that a workflow tool leaves open, or a file that a loop reads
+	Inherited                // a pipe that the caller has too: data for a wrapper script, or the list of a "while read" loop
+	Unknown                  // a pipe on a system that cannot tell these cases apart
+	Data
+)
+
+// WaitsOn examines a standard input.
+func WaitsOn(stream any) Waiting {
 	f, info := open(stream)
-	if info != nil && info.Mode().Type() == fs.ModeNamedPipe {
-		return hasPipedInput(f, info), runtime.GOOS == "linux"
+	switch {
+	case info != nil && info.Mode().Type() == fs.ModeNamedPipe:
+		return waitsOnPipe(f, info)
+	case isAtStart(f, info) && info.Size() > 0:
+		return Data
 	}
-	return isAtStart(f, info) && info.Size() > 0, true
+	return Nothing
 }
 
 // Continued returns the absolute path of a regular file that already has content and was not opened with ">>", or "".

@@ -19,4 +19,9 @@ func nameOf(f *os.File) string {
 }
 
 // The size of a pipe is the number of bytes that wait in it.
-func hasPipedInput(_ *os.File, info fs.FileInfo) bool { return info.Size() > 0 }
+func waitsOnPipe(_ *os.File, info fs.FileInfo) Waiting {
+	if info.Size() == 0 {
+		return Nothing
+	}
+	return Unknown
+}

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,9 +17,31 @@ func nameOf(f *os.File) string {
 	return path
 }
 
-func hasPipedInput(f *os.File, info fs.FileInfo) bool {
-	waiting, err := unix.IoctlGetInt(int(f.Fd()), unix.TIOCINQ)
-	return err == nil && waiting > 0 && !isInputOfShell(info)
+func waitsOnPipe(f *os.File, pipe fs.FileInfo) Waiting {
+	// A writer that ends between these two questions leaves its data.
+	hasWriter := isOutputOfProcess(pipe)
+	size, err := unix.IoctlGetInt(int(f.Fd()), unix.TIOCINQ)
+	hasData := err == nil && size > 0
+	switch {
+	case !hasData && !hasWriter:
+		return Nothing
+	case isInputOfShell(pipe), !hasData && isStreamOf(strconv.Itoa(os.Getppid()), "0", pipe):
+		return Inherited
+	}
+	return Data
+}
+
+// isOutputOfProcess finds the program before a "|", which may be slow to print. Programs such as sshd, which leave an
+// idle pipe to their children, do not have it as their standard output.
+func isOutputOfProcess(pipe fs.FileInfo) bool {
+	all, _ := os.ReadDir("/proc") // then only waiting data count
+	return slices.ContainsFunc(all, func(e fs.DirEntry) bool { return isStreamOf(e.Name(), "1", pipe) })
+}
+
+// isStreamOf compares the names first, because to examine another process's file can hang on a network file system.
+func isStreamOf(pid, descriptor string, pipe fs.FileInfo) bool {
+	name, _ := os.Readlink("/proc/" + pid + "/fd/" + descriptor) // other users' processes do not count
+	return name == fmt.Sprintf("pipe:[%d]", pipe.Sys().(*syscall.Stat_t).Ino)
 }
 
 // isInputOfShell tells "ls | while read f; do consort run …; done" from "ls | consort run …". Programs such as timeout

@@ -13,4 +13,4 @@ func nameOf(*os.File) string { return "" }
 
 func isAppending(*os.File) bool { return true }
 
-func hasPipedInput(*os.File, fs.FileInfo) bool { return true }
+func waitsOnPipe(*os.File, fs.FileInfo) Waiting { return Unknown }
