@@ -54,21 +54,27 @@ func (r *scriptRun) typedOptions() (options []history.Option) {
 	return options
 }
 
-// prepareStep describes the command before it is submitted.
-func (r *scriptRun) prepareStep(ctx context.Context) {
-	origin := &r.script.Origin
-	step := origin.Step
+// describeCommand fills the fields of the step that say what the user has typed.
+func (r *scriptRun) describeCommand() {
+	step := r.script.Origin.Step
 	step.Options = r.options
 	step.Words = r.asked.Words
+	step.Sweep = r.asked.Sweep
 	step.Stdin = r.script.Stdin()
-	step.Stdout = origin.Stdout
+	step.Stdout = r.script.Origin.Stdout
+}
+
+// prepareStep describes the command before it is submitted.
+func (r *scriptRun) prepareStep(ctx context.Context) {
+	r.describeCommand()
+	origin := &r.script.Origin
+	step := origin.Step
 	if printed := streams.Path(r.Out); printed != "" {
 		step.PrintedTo, _ = filepath.Rel(step.Dir, printed) // a file on another drive gets no hint
 		if origin.Stdout == "" {
 			r.forgetEmptiedOutput(printed)
 		}
 	}
-	step.Sweep = r.asked.Sweep
 	step.Federation = r.federation
 	step.Inputs = r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@")))
 	if _, isFile := step.Inputs.Files[origin.Main]; isFile {

@@ -35,14 +35,17 @@ func (r *scriptRun) runJob(ctx context.Context) error {
 	if err := r.checkSites(ctx); err != nil {
 		return err
 	}
+	if err := r.noteKey(); err != nil {
+		return err
+	}
 	var made userapi.Submitted
 	err := r.send(ctx, func() (err error) {
 		ctx, stop := r.submitContext(ctx)
 		defer stop()
 		made, err = r.c.Submit(ctx, r.job)
 		if httpStatus(err) == http.StatusConflict && r.flags.key != "" {
-			return &advice{err, "To run the command with today's files, give another --key. If only files have changed " +
-				"that the job does not need, such as its own outputs, always leave them out with --without."}
+			made, err = r.findKeyedJob(err)
+			return err
 		}
 		if userapi.IsTemporary(err) || ctx.Err() != nil {
 			return explainSubmitError(err, &r.job, "")
@@ -210,7 +213,7 @@ func (r *scriptRun) settleSubmission(job *userapi.Job, origin *receive.Origin, h
 	case hasWithheld && (r.attach == "" || r.asked.Results == ""):
 		origin.IsDelivered = true // otherwise --fetch also delivers the other files again
 		origin.KeepForAttach()
-	case uws.Phase(job.Phase).Final() && r.attach == "":
+	case uws.Phase(job.Phase).Final() && r.attach == "" && origin.Step.Keyed.Key == "":
 		origin.Step.Submission = nil
 	}
 }

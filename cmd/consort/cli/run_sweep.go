@@ -306,7 +306,7 @@ func (r *scriptRun) tryToKeepRows(ctx context.Context, earlier *definition.Bundl
 func (r *scriptRun) keepRows(added []string) {
 	r.keepsRows = true
 	r.onlyFailed = true
-	if len(added) > 0 {
+	if added := r.script.WithoutOwnOutputs(added); added != nil {
 		r.news.Insistf("Warning: the completed rows have run without these files, which other rows get; if the script "+
 			"looks for them, add --again: %s", project.Some(added))
 	}

@@ -31,8 +31,7 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 	u.want(125, "consort run --without ../data/a --name scan --each n=3 fit.sh {n}", "has changed: ../data/a")
 
 	const keyed = "consort run --key k sh -c 'echo >>../all'"
-	u.ok(keyed)
-	u.want(125, keyed, "give another --key")
+	u.ok(keyed + "; cp ../all ~/first; " + keyed + "; cmp ../all ~/first")
 }
 
 func TestStoredSweepOfThirdRelease(t *testing.T) {

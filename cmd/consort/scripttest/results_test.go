@@ -40,9 +40,58 @@ func TestAfterRefusesOldOutputs(t *testing.T) {
 	job := u.ok("consort run -q --detach fit.sh")
 	after := "consort run -q --after " + job
 	u.want(125, after+" plot.sh", "has written: chain.txt", "--attach "+job)
-	u.ok(after + " --without chain.txt true")
+	between := u.ok(after + " --detach --without chain.txt true 2>~/said")
+	u.ok("cat ~/said", "without the outputs of the jobs")
+	u.want(125, "consort run -q --after "+between+" plot.sh", "has written: chain.txt", "--attach "+job)
 	u.ok(after + " plot.sh consort:" + job + "/files/chain.txt; grep -x 3 fig.txt; rm fig.txt")
 	u.ok("consort run -q --attach " + job + "; " + after + " plot.sh; grep -x 3 fig.txt")
+}
+
+func TestAfterAcceptsUnreadOutputs(t *testing.T) {
+	u := atDev(t)
+	u.ok(`echo 'echo $1 >out_$1.txt' >fit.sh; echo 'cat ${1:-out_1.txt}' >plot.sh
+		consort run -q fit.sh 1; consort run -q fit.sh 1; consort run -q plot.sh`)
+	after := "consort run -q --after " + u.ok("consort run -q --detach fit.sh 2")
+	u.want(125, after+" plot.sh", "has written: out_1.txt")
+	u.want(125, after+" fit.sh out_1.txt", "has written: out_1.txt")
+	u.ok(after + " fit.sh 3; test -e out_3.txt")
+}
+
+func TestRepeatedKeyGivesTheFirstJob(t *testing.T) {
+	u := atDev(t)
+	const driver = "consort run -q --key a a.sh; consort run -q --key b b.sh; cat r.txt out/s.txt"
+	u.ok(`echo 0 | tee r.txt data >old; echo 'date +%N | tee r.txt; rm old' >a.sh
+		echo 'mkdir -p out; date +%N | tee -a r.txt >out/s.txt' >b.sh`)
+	first := u.ok(driver)
+	for range 2 {
+		if again := u.ok(driver); again != first {
+			u.Errorf("the repeated commands printed %q, want %q", again, first)
+		}
+	}
+
+	const keyed = "consort run -q --key a "
+	u.want(125, keyed+"a.sh 2", "has changed: the command")
+	u.want(125, keyed+"--cores 2 a.sh", "has changed: the command")
+	u.want(125, "echo 1 | tee r.txt out/s.txt >new; rm data; "+keyed+"a.sh", "has changed: data, new, out/s.txt, r.txt\n")
+}
+
+func TestReusedJobPrints(t *testing.T) {
+	u := atDev(t)
+	const reuse = "consort run -q --reuse date +%N"
+	job := u.ok("consort run -q --detach --reuse date +%N")
+	u.ok("consort run -q --attach " + job + " >~/first; test -s ~/first")
+	u.ok(`x=$(` + reuse + `); test "$x" = $(cat ~/first); ` + reuse + " >~/again; cmp ~/first ~/again")
+
+	reused := u.ok("consort run -q --detach --reuse date +%N")
+	u.want(125, "consort job rm --yes "+job+"; consort run -q --attach "+reused+" >~/lost", "without --reuse")
+}
+
+func TestArrayIsNotWarnedOfItsOutputs(t *testing.T) {
+	u := atDev(t)
+	u.writeArray("mkdir -p out; echo $i | tee $i.log >out/$i")
+	const array = "consort run -q --name tasks job"
+	u.ok(array+"; "+array, "!Warning")
+	u.ok("echo 1 >new; "+array, "--only-failed: new")
 }
 
 func TestNewRowsGetNewFiles(t *testing.T) {
@@ -81,5 +130,8 @@ func TestRemovedInputDoesNotComeBack(t *testing.T) {
 	u.ok(`mkdir inbox done; echo 5 >inbox/a; echo 'cat inbox/* >>all.txt; mv inbox/* done' >ingest.sh
 		consort run -q ingest.sh; echo 7 >inbox/b; consort run -q ingest.sh
 		test "$(echo $(cat all.txt))" = '5 7'; grep -x 5 .consort-replaced/*/inbox/a`)
+	job := u.ok("echo 1 >old.py; consort run -q --detach mv old.py new.py")
+	u.want(125, "consort run -q --attach "+job, "--fetch new.py", `stay in your folder: "old.py"`)
+	u.ok("consort run -q --fetch new.py --attach " + job + "; test -e new.py -a ! -e old.py")
 	u.ok("touch .keep consort.toml; consort run --with .keep rm .keep consort.toml; test -e .keep -a -e consort.toml", "stay in")
 }

@@ -64,7 +64,7 @@ func TestOnlyOwnerSeesVariables(t *testing.T) {
 
 func TestSecretOfScript(t *testing.T) {
 	u := atDev(t, "TOKEN=hush-hush 'a' $b\n\xff")
-	const run = `consort run --key once --secret TOKEN --without sum sh -c 'printenv TOKEN | cksum >sum'`
+	const run = `consort run --key once --secret TOKEN sh -c 'printenv TOKEN | cksum >sum'`
 	u.ok(run + "; printenv TOKEN | cksum | cmp - sum; " + run)
 	u.want(125, "TOKEN=other "+run, "key")
 	u.ok(`consort run --secret TOKEN sh -c 'cd "${CONSORT_PARAMS%/*}"; echo "<$(grep -rl "${TOKEN%% *}" .)>"'`, "<./secrets.json>")
@@ -78,7 +78,7 @@ func TestSecretOfScript(t *testing.T) {
 	u.want(3, export+"sum; consort reproduce --site local -y ~/s.crate.zip", "give your own with --secret TOKEN")
 	u.ok("consort reproduce --site local -y --secret TOKEN ~/s.crate.zip", "identical")
 
-	u.ok("TOKEN=hush-hush consort run --dry-run --name a --secret TOKEN --each t=a,hush-hush echo {t}", "also in: the values of t")
+	u.want(125, "TOKEN=hush-hush consort run --dry-run --name a --secret TOKEN --each t=a,hush-hush echo {t}", "also in the values of t")
 
 	scan := func(rows string) string {
 		return `consort run --name scan --secret TOKEN --each n=` + rows + ` sh -c 'test ${#TOKEN} = $0' {n}`

@@ -69,11 +69,9 @@ func (c *sealedScripts) resume(w *scriptWork) {
 	}
 	w.wantPrinted("cat ~/elsewhere/fit.out", "keyed flux")
 
-	// With other data, the server refuses the key, so only the client's note can find the job.
+	// The first job has not got this edit.
 	w.sh("echo other >data/flux.dat")
-	if got := w.jobOf(sealedKeyed + "-d ~/keyed fit.sh keyed"); got != c.keyed {
-		w.Errorf("after a change of the data, --key gave the job %s, want %s", got, c.keyed)
-	}
+	w.wantPrinted("("+sealedKeyed+"-d ~/keyed fit.sh keyed) 2>&1 | grep -o 'give another --key'", "give another --key")
 }
 
 // wantSealedCrate checks that a crate proves the file that the rows have read, and hides the name of the other one.

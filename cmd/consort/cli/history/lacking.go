@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"consort/cmd/consort/cli/project"
+	"consort/shared/delivery"
+	"consort/shared/script"
 )
 
 // A script that looks for data/*.dat succeeds without these files, and its result is wrong. Only an earlier run shows that.
@@ -28,6 +30,23 @@ func (r *Record) NoteLacking(s *Step, without []string) {
 		if _, err := os.Stat(path); err == nil {
 			s.Inputs.Lacking[dir.Shown(path)] = dir.Shown(with)
 		}
+	}
+}
+
+// MayRead returns a test for the files that a new step may read: those that it names, and those that its previous run has
+// read. Without a run whose reads are known, these are all files.
+func (r *Record) MayRead(s *Step) func(path string) bool {
+	previous := r.previousRun(s)
+	if previous == nil || r.LoadInputs(previous).IsBlind() || previous.Inputs.OnlyNode {
+		return func(string) bool { return true }
+	}
+
+	named := slices.Collect(maps.Keys(s.Named()))
+	return func(path string) bool {
+		f, isListed := previous.Inputs.Files[path]
+		_, isWritten := previous.Outputs[delivery.WithoutLinks(path)]
+		isOnlyOverwritten := isWritten && f.Access != script.Read && !f.IsUpdated
+		return isListed && !isOnlyOverwritten || slices.ContainsFunc(named, func(name string) bool { return IsWithin(path, name) })
 	}
 }
 

@@ -60,6 +60,8 @@ type Step struct {
 	AtSite     string            `json:"atSite,omitempty"`   // where the outputs stay
 	UsesSite   string            `json:"usesSite,omitempty"` // at which the script uses files in place
 
+	Keyed Keyed `json:"keyed,omitzero"`
+
 	First       time.Time `json:"first"` // when a step with this Key has first started
 	Started     time.Time `json:"started"`
 	NeededUntil time.Time `json:"neededUntil,omitzero"` // the server has withheld files until then
@@ -83,6 +85,12 @@ type Step struct {
 
 	file, original string // see head
 	damage         error  // of its body
+}
+
+// Keyed describes a single job with --key. Its step keeps the Submission after the delivery.
+type Keyed struct {
+	Key     string `json:"key"`     // a hash of the option's value
+	Command string `json:"command"` // a hash of the request without its files
 }
 
 // Option is an option of "consort run".

@@ -9,6 +9,7 @@ import (
 
 	"consort/shared/delivery"
 	"consort/shared/ids"
+	"consort/shared/setting"
 )
 
 // Submission is what "consort run --attach" needs to take the files of a job.
@@ -121,8 +122,42 @@ func (r *Record) Replacer(name, id, top string) (replacer *Step) {
 	return replacer
 }
 
-// Awaited returns the last run that a target of --after names, or nil.
-func (r *Record) Awaited(target string) *Step {
+// FirstWithKey returns the step of the job that the --key of a new step has created in its project, or nil. A key
+// expires, so the latest such job counts.
+func (r *Record) FirstWithKey(s *Step) *Step {
+	for _, earlier := range slices.Backward(r.stepsOf(s.Project)) {
+		if earlier.Keyed.Key != s.Keyed.Key || earlier.Federation != s.Federation {
+			continue
+		}
+		if r.LoadInputs(earlier); earlier.Submission == nil {
+			return nil
+		}
+		return earlier
+	}
+	return nil
+}
+
+// Awaited returns the runs for whose end some values of --after wait, also through the --after of these runs. hasUnknown
+// reports whether the record lacks one.
+func (r *Record) Awaited(after []string) (steps []*Step, hasUnknown bool) {
+	queue := slices.Clone(after)
+	for i := 0; i < len(queue); i++ {
+		for _, awaited := range setting.ParseAfter(queue[i]) {
+			switch s := r.runOf(awaited.Target); {
+			case awaited.Kind == setting.AfterStart || slices.Contains(steps, s):
+			case s == nil:
+				hasUnknown = true
+			default:
+				steps = append(steps, s)
+				queue = append(queue, s.Values("after")...)
+			}
+		}
+	}
+	return steps, hasUnknown
+}
+
+// runOf returns the last run that a target of --after names, or nil.
+func (r *Record) runOf(target string) *Step {
 	for _, s := range slices.Backward(r.Steps()) {
 		isSweep := s.Sweep != "" && (target == s.Sweep || strings.HasPrefix(target, s.Sweep+"_"))
 		if s.Kind == Run && (isSweep || strings.HasPrefix(s.ID, target)) {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/selection"
@@ -118,14 +119,34 @@ func (s *Script) WarnOfOutdated() {
 	if c == nil {
 		return
 	}
-	if c.Minor != nil {
+	if changed := s.WithoutOwnOutputs(c.Minor); changed != nil {
 		s.Insistf("Warning: these files have changed, but all rows keep the versions that the sweep was created "+
-			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(c.Minor))
+			"with; if the script reads them, add %s to use the new versions: %s", s.RerunFlag(), project.Some(changed))
 	}
-	if newer := slices.Sorted(slices.Values(slices.Concat(c.added, s.aside))); newer != nil {
+	if newer := s.WithoutOwnOutputs(slices.Concat(c.added, s.aside)); newer != nil {
 		s.Insistf("Warning: the sweep was created without these files, so its rows get them only with --again or "+
 			"--only-failed: %s", project.Some(newer))
 	}
+}
+
+// WithoutOwnOutputs returns some paths, sorted, except for the unchanged outputs of the sweep and their directories. The
+// tasks of an array deliver these into the project.
+func (s *Script) WithoutOwnOutputs(paths []string) (others []string) {
+	isOwn := map[string]bool{}
+	for p, f := range s.selected.All() {
+		if maker := s.Origin.MakerOf(p, f.SHA256); maker != nil && maker.Sweep == s.Sweep {
+			for part := range project.WithFolders(p) {
+				isOwn[part] = true
+			}
+		}
+	}
+	for _, p := range paths {
+		if !isOwn[strings.TrimSuffix(p, "/")] {
+			others = append(others, p)
+		}
+	}
+	slices.Sort(others)
+	return others
 }
 
 // isWithheld reports whether the user leaves out a file that a stored sweep may have.

@@ -59,6 +59,7 @@ func (o *Origin) SaveJob(id, version string) error {
 	o.Step.Version = version
 	for _, known := range o.Record.Steps() {
 		if known.ID == id && known.Kind != history.Download && known.Project == o.Step.Project {
+			known.Keyed = o.Step.Keyed
 			o.Step = known
 		}
 	}
