@@ -116,6 +116,7 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 	l.Job, l.Epoch, l.WorkFolderID, l.Owner, l.Label = j.Id, j.Epoch, a.WorkFolderId, j.Owner, j.Label
 	l.Definition = siteapi.Definition{Name: d.Name, Version: d.Version, Digest: d.Digest}
 	l.MaxFiles, l.MaxBytes, l.Resources = MaxFiles, MaxBytes, shape.Resources(spec.ResourcesWith(a.RaisedMemory))
+	l.IsRow = j.Sweep != ""
 	if ids.IsPersonal(a.Site) {
 		l.Row, l.Sweep = j.Row, j.Sweep
 		l.Deferred = len(spec.After.GetAll()) > 0

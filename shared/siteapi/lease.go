@@ -52,6 +52,7 @@ type Lease struct {
 	Key       string `json:"key,omitempty"`
 	Signature string `json:"signature,omitempty"`
 
+	IsRow bool   `json:"isRow,omitempty"` // the job belongs to a sweep
 	Row   string `json:"row,omitempty"`   // its name in a sweep; only for personal sites
 	Sweep string `json:"sweep,omitempty"` // the id of that sweep
 	// WasHeld is as in the last ReturnRequest of the job.

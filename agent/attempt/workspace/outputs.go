@@ -136,7 +136,7 @@ func (e *Ended) CheckOutputs(d *definition.Definition, found Collected) error {
 // checkValues returns a Failure if a job's returned values cannot be read. Outside the rows of a sweep, the values.json
 // of a script is an ordinary file, which may have any content.
 func (e *Ended) checkValues(d *definition.Definition, all []job.Output) error {
-	if d.Script != nil && (e.Lease.Row == "" || d.IsArray()) {
+	if d.Script != nil && (!e.Lease.IsRow || d.IsArray()) {
 		return nil
 	}
 	var set returned.Set
