@@ -55,6 +55,21 @@ func TestDependenciesOfProject(t *testing.T) {
 		consort run --packages current bands.py`, table, "the active environment")
 }
 
+func TestStatedPython(t *testing.T) {
+	testenv.Soak(t)
+	uv := testenv.NeedProjectTools(t) + "/uv -q --offline "
+	u := atDev(t, testenv.NeedChannel(t)...)
+	u.ok(`echo 'import sys; print("Python %d.%d." % sys.version_info[:2])' >w.py; echo tabulate >requirements.txt
+		consort run --dry-run w.py; ln -s $XDG_CACHE_HOME/consort/tools-*/bin/python ~/python
+		printf '[project]\nname = "paper"\nversion = "1"\nrequires-python = "<3.13"\ndependencies = []\n' >pyproject.toml`)
+	u.ok("consort run w.py", "Python 3.12.", "Dependencies: requirements.txt")
+	u.want(125, "sed -i 's/<3.13/>=3.99/' pyproject.toml; consort run w.py", "requires-python is >=3.99")
+
+	u.ok("rm requirements.txt; sed -i s/3.99/3.12/ pyproject.toml; echo 3.12 >.python-version; " + uv + "lock --python ~/python")
+	u.ok("consort run w.py", "Python 3.12.", "Dependencies: uv.lock")
+	u.ok("rm uv.lock pyproject.toml; consort run w.py", "Python 3.12.", "Dependencies: .python-version.")
+}
+
 func TestLoginInList(t *testing.T) {
 	u := atDev(t)
 	u.ok(`git init -q ..; echo 'url="http://u:hush@example.org/"' | tee ../uv.lock >../pyproject.toml

@@ -1,6 +1,7 @@
 package solve
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -47,16 +48,22 @@ func pythonSpecs(stated string) ([]string, error) {
 	return nil, fmt.Errorf("the project asks for Python %q; write a version such as 3.12 into the file .python-version", stated)
 }
 
+// wantedPython returns the version or specifier with which the solver starts, or "".
+func (p *Project) wantedPython() string { return cmp.Or(p.Python, p.Allowed) }
+
 // fill chooses the packages of an empty environment.
 func (p *Project) fill(ctx context.Context, e packages.Environment) (*draft, error) {
 	list := p.list
 	defer func() { p.list = list }() // see loosen
 
-	specs, err := pythonSpecs(p.Python)
+	specs, err := pythonSpecs(p.wantedPython())
 	if err != nil {
 		return nil, err
 	}
 	d, err := p.choosePython(ctx, e, specs)
+	if isFinal(err) && specs != nil && p.Python == "" {
+		return nil, fmt.Errorf("%w\nThe project's requires-python is %s.", err, p.Allowed)
+	}
 	if isFinal(err) && specs != nil {
 		return nil, fmt.Errorf("%w\nThe project asks for Python %s. To choose another version, write it into the file "+
 			".python-version.", err, p.Python)
@@ -71,7 +78,7 @@ func (p *Project) fill(ctx context.Context, e packages.Environment) (*draft, err
 // one above provenPython only if the list needs it: since 3.14, multiprocessing breaks scripts without a main guard.
 func (p *Project) choosePython(ctx context.Context, e packages.Environment, specs []string) (*draft, error) {
 	isPinned := slices.ContainsFunc(p.condaPins(e.Platform), func(locked pin) bool { return locked.name == "python" })
-	isStated := len(specs) > 0 && oneVersion.MatchString(p.Python)
+	isStated := len(specs) > 0 && oneVersion.MatchString(p.wantedPython())
 	if isPinned || isStated || len(p.list.Pip) == 0 {
 		return p.startFrom(ctx, e, specs, nil)
 	}

@@ -257,7 +257,7 @@ func (p *Project) useOrRenew(ctx context.Context, lock *packages.Lock, path stri
 	if err := p.useLock(lock); err != nil {
 		return err
 	}
-	if p.update == nil && !p.hasUnreadParts() && hasPython(lock, p.Python) {
+	if p.update == nil && !p.hasUnreadParts() && hasPython(lock, p.wantedPython()) {
 		if isCurrent, err := p.isCurrent(ctx); err != nil || isCurrent {
 			return err
 		}
@@ -276,7 +276,7 @@ func (p *Project) keepsOwnVersions(ctx context.Context, own, shared *packages.Lo
 
 // statesMore reports whether the project states something that earlier releases have not put into their locks.
 func (p *Project) statesMore() bool {
-	return p.Python != "" || len(p.editables) > 0 || p.list.UV != nil
+	return p.wantedPython() != "" || len(p.editables) > 0 || p.list.UV != nil
 }
 
 // adopt makes the shared lock from a lock of an earlier release.

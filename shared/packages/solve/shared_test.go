@@ -153,7 +153,8 @@ func TestCachedLockMustFitProject(t *testing.T) {
 	}{
 		{"python", noSolver, func(p *Project) { p.Python = "3.12" }},
 		{"python", noSolver, func(p *Project) { p.CUDA = "12" }},
-		{"python", "requires-python, <3.13", func(p *Project) { p.Allowed = "<3.13" }},
+		{"python", noSolver, func(p *Project) { p.Allowed = "<3.13" }},
+		{"python", "requires-python, <3.13", func(p *Project) { p.Python, p.Allowed = "3.13", "<3.13" }},
 		{"python=3.13.1=h1_0", "would have the build", asItIs},
 		{"libcxx=19=h1_0, python=3.13.0=h1_0", "python would be 3.13.1, not 3.13.0", asItIs},
 	} {

@@ -148,7 +148,12 @@ func (s *Script) searchList() []lists.Source {
 	if sources != nil {
 		return sources
 	}
-	return project.Launcher.OfOptions()
+
+	sources = project.Launcher.OfOptions()
+	if s.runsPython() && sources[0].File == "" {
+		return append(project.OnlyPython(), sources...)
+	}
+	return sources
 }
 
 // mayUseLogin reports whether a job without packages can get the user's login environment.

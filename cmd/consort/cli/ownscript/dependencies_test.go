@@ -73,6 +73,14 @@ func TestWhichListIsChosen(t *testing.T) {
 		{"a.py", "requirements.txt|pyproject.toml=project.name='new'|uv.lock", "../requirements.txt"},
 		{"a.py", "scripts/requirements.txt|pyproject.toml|uv.lock", "requirements.txt"},
 		{"a.py", "scripts/requirements.txt|scripts/pylock.toml", "pylock.toml"},
+		{"a.py", "pyproject.toml=project.name='new'|uv.lock|.python-version=3.15", "../uv.lock"},
+		{"a.py", "pyproject.toml=project={name='new', requires-python='>=3.15'}", "../pyproject.toml"},
+		{"a.py", "scripts/pyproject.toml=project={name='new', requires-python='>=3.15'}|requirements.txt", "../requirements.txt"},
+		{"a.py", "pyproject.toml=project.name='new'", ""},
+		{"a.py", ".python-version=3.15", "../.python-version"},
+		{"a.py", ".python-version=system", ""},
+		{"uv run a.py", ".python-version=3.15", "../.python-version"},
+		{"make", "pyproject.toml=project.name='new'|uv.lock|.python-version=3.15", ""},
 		{"a.py", "pylock.toml", "../pylock.toml"},
 		{"a.py", "pylock.toml|pyproject.toml", "../pylock.toml"},
 		{"a.py", "pylock.toml|environment.yml", "../environment.yml"},
@@ -187,7 +195,7 @@ func TestNamedListFails(t *testing.T) {
 }
 
 func TestSweepKeepsItsDependencies(t *testing.T) {
-	for _, file := range []string{"README", "pyproject.toml"} {
+	for _, file := range []string{"README", "pyproject.toml", ".python-version=3.15"} {
 		words := []string{"uv", "run", "a.py"}
 		old, _ := readWithLists(t, Command{Words: words, Packages: NoPackages}, file)
 		s, notes := readWithLists(t, Command{Words: words}, file)

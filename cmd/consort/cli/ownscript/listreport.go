@@ -91,6 +91,9 @@ func (s *Script) AdviseOnList(isProgram bool) {
 	isList := file != "" && file != lists.Current.File
 	takesConda := strings.HasSuffix(file, ".yml") || strings.HasSuffix(file, ".yaml") || strings.Contains(file, "pixi.")
 	switch {
+	case s.dependencies.used.HasNoPackages():
+		s.Insistf("The job ran with the Python of %s, and without packages. List the missing package in "+
+			"requirements.txt or environment.yml, or use the site's software with --packages %s.", file, NoPackages)
 	case isList && isProgram && !takesConda:
 		s.Insistf("The job ran with the dependencies in %s. If the missing program is not on PyPI, list it as a conda "+
 			"package in environment.yml, with your other dependencies, and add --packages environment.yml.", file)

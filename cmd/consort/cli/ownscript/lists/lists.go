@@ -46,6 +46,7 @@ const (
 	pixiKind
 	currentKind
 	launcherKind
+	versionKind // .python-version, without packages
 )
 
 // Source is one way to obtain the dependencies.
@@ -68,6 +69,9 @@ func (s Source) Files() []string {
 // IsOnlyPython reports whether a source can have only Python packages, unlike the files of conda and pixi.
 func (s Source) IsOnlyPython() bool { return s.kind != pixiKind && !isYAML(s.File) }
 
+// HasNoPackages reports whether a source is only a version of Python.
+func (s Source) HasNoPackages() bool { return s.kind == versionKind }
+
 // List is the content of a Source.
 type List struct {
 	*wanted.List
@@ -75,7 +79,7 @@ type List struct {
 	Python  string            // a version or specifier that the project states outside the list
 	Files   []string          // that have contributed, beginning with Source.File
 
-	AllowedPython string // the specifier of requires-python, which Python must fit
+	AllowedPython string // the specifier of requires-python, which the job's Python must fit
 	VariablesFile string // states the Variables
 	Unmet         []Unmet
 }
@@ -144,6 +148,8 @@ func (p *Project) export(ctx context.Context, source Source) (*environment, erro
 		return p.exportCurrent()
 	case launcherKind:
 		return withPip(p.Launcher.With), nil
+	case versionKind:
+		return withPip(nil), nil
 	default:
 		return nil, nil
 	}

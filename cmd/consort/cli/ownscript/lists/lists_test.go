@@ -90,6 +90,22 @@ func TestWhatAProjectAsksFor(t *testing.T) {
 	}
 }
 
+func TestRequiresPythonHoldsForOtherLists(t *testing.T) {
+	p := newProject(t, files{
+		pyprojectFile: paper, pipFile: "a", "binder/environment.yml": "dependencies: [python=3.8]",
+		"a.py": "# /// script\n# dependencies = ['a']\n# ///\n",
+	})
+	for file, want := range map[string]string{pipFile: ">=3.9", "binder/environment.yml": ">=3.9", "a.py": ""} {
+		list, err := p.Read(t.Context(), Plain(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := p.AddPython(Plain(file), list); err != nil || list.AllowedPython != want {
+			t.Errorf("%s allows the Python %q (%v), want %q", file, list.AllowedPython, err, want)
+		}
+	}
+}
+
 func TestCondaEnvironmentOfAMac(t *testing.T) {
 	const site = "e/lib/python3.12/site-packages/"
 	content := files{
