@@ -172,7 +172,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 			return nil, invalidInput(set.Name, "is a file, and cannot be changed to a text value; create a new job")
 		}
 	}
-	retracted, err := s.checkRetracted(p, r, checked.namedInputs(r))
+	retracted, err := s.checkRetracted(p, r, checked, checked.namedInputs(r))
 	if err != nil {
 		return nil, err
 	}

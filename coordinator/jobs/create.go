@@ -58,6 +58,8 @@ type Request struct {
 	UploadsByHash bool `json:"-"`
 	// AllowsRetracted is the user's consent to retracted inputs.
 	AllowsRetracted bool `json:"-"`
+	// AllowsRetractedInProject limits that consent to the files of a script's project.
+	AllowsRetractedInProject bool `json:"-"`
 
 	isTrial bool // it is only checked, and may stand for the rows of a sweep
 }
@@ -124,15 +126,18 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
 		return nil, fmt.Errorf("create a job: %w", content.ErrDiskLow)
 	}
-	body, doubts, err := s.prepare(ctx, p, r)
+	body, checked, err := s.prepare(ctx, p, r)
 	if err == nil {
 		err = s.holdUploadedAgain(ctx, p, r.Uploads)
 	}
 	if err != nil {
 		return nil, err
 	}
-	retracted, err := s.checkRetracted(p, r.Request, body.Inputs)
+	retracted, err := s.checkRetracted(p, r.Request, checked, body.Inputs)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.checkProjectOf(p, r, body); err != nil {
 		return nil, err
 	}
 	var made *Created
@@ -148,7 +153,7 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	if err != nil {
 		return nil, err
 	}
-	made.Doubts = append(doubts, made.Doubts...)
+	made.Doubts = append(checked.doubts, made.Doubts...)
 	made.Retracted = retracted
 	return made, nil
 }
@@ -183,14 +188,14 @@ func (s *Service) Check(
 	if err != nil {
 		return nil, err
 	}
-	retracted, err := s.checkRetracted(p, r, checked.inputs)
+	retracted, err := s.checkRetracted(p, r, checked, checked.inputs)
 	return append(checked.doubts, RetractionDoubts(retracted)...), err
 }
 
-// prepare checks a request and returns the command that creates the job, and Created.Doubts.
+// prepare checks a request and returns the command that creates the job.
 func (s *Service) prepare(
 	ctx context.Context, p auth.Principal, r CreateRequest,
-) (*command.CreateJob, []definition.Problem, error) {
+) (*command.CreateJob, *checked, error) {
 	entry, err := s.cfg.Definitions.Find(p, r.Definition)
 	if err != nil {
 		return nil, nil, err
@@ -248,7 +253,7 @@ func (s *Service) prepare(
 	body.ForSlurm = r.Row == "" && s.WhyNotForSlurm(d) == ""
 	body.IgnoredFields = listIgnored(r.Ignored)
 	body.ReuseLater = r.Reuse && (body.After != nil || slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited))
-	return body, checked.doubts, nil
+	return body, checked, nil
 }
 
 func (s *Service) propose(
@@ -302,6 +307,7 @@ type checked struct {
 	folders    folderLists
 	resources  *command.Resources
 	doubts     []definition.Problem
+	isScript   bool
 }
 
 // check checks the values of a request and finds the files of its inputs. One error names all problems. With
@@ -336,7 +342,7 @@ func (s *Service) check(
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
-	out := &checked{resources: resources(d, needs), folders: folderLists{}, doubts: d.Doubts(values)}
+	out := &checked{resources: resources(d, needs), folders: folderLists{}, doubts: d.Doubts(values), isScript: d.Script != nil}
 	out.doubts = append(out.doubts, d.LostDigits(r.Parameters)...)
 	if greatest := d.Duration.Max; orZero(r.RunLimit) > seconds(greatest) { // UWS lets a service lower it
 		out.doubts = append(out.doubts, definition.Problem{

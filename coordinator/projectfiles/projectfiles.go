@@ -178,6 +178,36 @@ func (s *Service) Visit(v *state.View, j *state.Job, wants Filter, visit func(*F
 	return project, nil
 }
 
+// Planned returns the files that new jobs of a script would receive. inputs has the SHA-256 of their inputs.
+func (s *Service) Planned(v *state.View, d *state.Definition, sourcesID string, inputs []string) ([]File, error) {
+	folder, err := s.folderOf(v, d.Name, d.Version)
+	if err != nil || folder == nil {
+		return nil, err
+	}
+	sources, err := s.readSources(sourcesID)
+	if err != nil {
+		return nil, err
+	}
+
+	received := map[filelist.Entry]bool{}
+	for _, e := range folder.entries {
+		received[e] = true
+	}
+	for _, input := range inputs {
+		for _, e := range sources.Rows[input] {
+			received[filelist.Entry(e)] = true
+		}
+	}
+
+	var files []File
+	for e := range received {
+		if e.SHA256 != "" {
+			files = append(files, File{Entry: e, Link: sources.linkOf(e), owner: d.PublishedBy, directory: folder.directory})
+		}
+	}
+	return files, nil
+}
+
 // EachResult calls visit for each file among the results of a job, with its Link.Result.
 func EachResult(v *state.View, j *state.Job, visit func(result string, f *command.File) error) error {
 	results, err := v.Results(j.Id)

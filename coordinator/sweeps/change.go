@@ -111,7 +111,7 @@ func (s *Service) retry(
 	if err := n.checkInPlace(); err != nil {
 		return nil, err
 	}
-	doubts, err := s.checkRetry(ctx, n)
+	doubts, err := s.checkRetry(ctx, n, r.AllowRetracted)
 	if err != nil {
 		return nil, err
 	}
@@ -205,14 +205,14 @@ func (s *Service) withoutFailedInputs(
 }
 
 // checkRetry checks the rows of a retry with the rights of their owner, and returns doubts.
-func (s *Service) checkRetry(ctx context.Context, n *saving) (doubts []string, err error) {
+func (s *Service) checkRetry(ctx context.Context, n *saving, allowsRetracted bool) (doubts []string, err error) {
 	record := n.old.Record
 	if record.Expired && len(n.plan.Secrets) > 0 {
 		return nil, fmt.Errorf("%w: the secrets of the sweep have expired; submit it again", command.ErrInvalid)
 	}
 	owner := s.cfg.Guard.ActingFor(record.Owner)
 	c := &rowChecker{jobs: s.cfg.Jobs, caller: owner, published: n.published, plan: n.plan, existing: record.Id}
-	c.allowsRetracted = true // a retry repeats rows that were accepted; its notes have a warning
+	c.allowsRetracted = allowsRetracted
 	if c.secrets, err = s.readSecrets(n.plan); err != nil {
 		return nil, err
 	}

@@ -31,6 +31,7 @@ type rowChecker struct {
 
 	doubts     []string
 	hasChecked bool
+	uploads    map[string][]string // the SHA-256 of the rows' files, by the sources of these rows
 }
 
 // maxDoubts is how many doubtful values a change names.
@@ -43,6 +44,7 @@ func (c *rowChecker) check(ctx context.Context, rows []int, place func(n int) st
 		return err
 	}
 	c.definition = c.published.Definition
+	c.uploads = map[string][]string{}
 	for n, i := range rows {
 		if err := cmp.Or(c.stopped, ctx.Err(), counted.Err()); err != nil {
 			return err
@@ -59,7 +61,29 @@ func (c *rowChecker) check(ctx context.Context, rows []int, place func(n int) st
 			c.addProblem(p)
 		}
 	}
-	return c.err()
+	if err := c.err(); err != nil {
+		return err
+	}
+
+	for _, sources := range slices.Sorted(maps.Keys(c.uploads)) {
+		if err := c.jobs.CheckProject(c.caller, c.published.Record.Ref(), sources, c.uploads[sources]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noteUploads prepares the check of a script's project, which would take too long for each row.
+func (c *rowChecker) noteUploads(r *planRow, uploads []jobs.Upload) {
+	if c.allowsRetracted || c.definition.Script == nil {
+		return
+	}
+	sources := c.plan.sourcesOf(r)
+	hashes := c.uploads[sources]
+	for _, u := range uploads {
+		hashes = append(hashes, u.Content.SHA256)
+	}
+	c.uploads[sources] = hashes
 }
 
 func (c *rowChecker) placeOf(r *planRow, place, column string) string {
@@ -81,6 +105,7 @@ func (c *rowChecker) checkRow(ctx context.Context, r *planRow) ([]definition.Pro
 	maps.Copy(request.Parameters, c.secrets)
 	request.For, request.Late, request.UploadsByHash = c.existing, c.existing != "", true
 	request.AllowsRetracted = c.allowsRetracted
+	c.noteUploads(r, request.Uploads)
 	problems := c.missing(r)
 	if c.plan.Split != nil {
 		request.Late = true // its rows name a job that may be replaced

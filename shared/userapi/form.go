@@ -45,6 +45,9 @@ func newForm(s *Submission) (*form, error) {
 	if s.AllowRetracted {
 		fields = append(fields, Field{AllowRetractedField, "true"})
 	}
+	if s.ProjectChecked {
+		fields = append(fields, Field{ProjectCheckedField, "true"})
+	}
 	if s.Reuse {
 		fields = append(fields, Field{"REUSE", "true"})
 	}

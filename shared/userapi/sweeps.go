@@ -281,6 +281,8 @@ type RetrySweep struct {
 
 	// Version is another version of the code for these rows, and for all rows that start later.
 	Version string `json:"version,omitempty"`
+	// Without allowRetracted, a retracted input of a row that would get a job is refused.
+	AllowRetracted bool `json:"allowRetracted,omitempty"`
 	SweepLimits
 }
 

@@ -64,12 +64,17 @@ type Submission struct {
 	Settings setting.Values
 
 	AllowRetracted bool // otherwise a retracted input is refused
+	// ProjectChecked says that the client decides on StoredSources.Retracted itself, so the server accepts these files.
+	ProjectChecked bool
 
 	Transfer UploadOptions // for large files
 }
 
-// AllowRetractedField is the field of UWS for Submission.AllowRetracted. No parameter can have this name.
-const AllowRetractedField = "ALLOW-RETRACTED"
+// The fields of UWS for Submission.AllowRetracted and ProjectChecked. No parameter can have these names.
+const (
+	AllowRetractedField = "ALLOW-RETRACTED"
+	ProjectCheckedField = "PROJECT-CHECKED"
+)
 
 // Submitted is the response to a Submission.
 type Submitted struct {

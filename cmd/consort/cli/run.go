@@ -299,6 +299,7 @@ func (r *scriptRun) run(ctx context.Context) (err error) {
 func (r *scriptRun) readSettings() (err error) {
 	r.job = userapi.Submission{Reuse: r.flags.reuse, Key: cmp.Or(r.flags.key, ids.NewKey())}
 	r.job.AllowRetracted = r.flags.allowRetracted
+	r.job.ProjectChecked = true // by checkRetracted, which lets a script replace its own retracted output
 	for _, kind := range definition.ResourceKinds {
 		if flag := r.cmd.Flags().Lookup(kind.Key); flag.Changed {
 			r.job.Fields = append(r.job.Fields, userapi.Field{Name: kind.Field(), Value: flag.Value.String()})

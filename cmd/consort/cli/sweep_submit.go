@@ -413,7 +413,7 @@ kept, and the table shows the version of each row.`,
 			}
 			change, err := c.RetrySweep(ctx, args[0], userapi.RetrySweep{
 				Where: where, Values: fieldValues(s.Fields), Settings: userapi.SettingTexts(settings), Version: version,
-				SweepLimits: readLimitFlags(cmd),
+				SweepLimits: readLimitFlags(cmd), AllowRetracted: f.allowRetracted,
 			})
 			if err != nil {
 				return err
@@ -423,6 +423,7 @@ kept, and the table shows the version of each row.`,
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "change a parameter or resource, `NAME=VALUE`; repeatable")
 	flags.StringVar(&version, "version", "", "`version` of the code for these rows and later ones")
+	flags.BoolVar(&f.allowRetracted, allowRetractedFlag, false, allowRetractedHelp)
 	addWhereFlag(cmd, &where)
 	addLimitFlags(cmd)
 	addSettingFlags(cmd)

@@ -109,6 +109,13 @@ func TestNewRowsGetNewFiles(t *testing.T) {
 	u.ok("consort sweep results get s -d ~/o --where phase=COMPLETED", "!missing")
 }
 
+func TestRowWithUnreadableValuesFails(t *testing.T) {
+	u := atDev(t)
+	u.ok(`echo 'echo "{\"a\": $1" >values.json' >a.sh`)
+	u.want(125, "consort run -q --name v --each x=1,2 a.sh {x}", "cannot be read")
+	u.ok("consort run -q a.sh 1; cat values.json", `{"a": 1`)
+}
+
 func TestRetractedInputNeedsConsent(t *testing.T) {
 	u := atDev(t)
 	u.ok(`echo uneven >flat.txt; echo 'cat flat.txt >out' >a.sh; consort run -q a.sh
@@ -118,11 +125,29 @@ func TestRetractedInputNeedsConsent(t *testing.T) {
 	u.ok("consort run -q --allow-retracted cat copy.txt", "uneven", "Warning")
 	u.want(1, "consort job submit probe -f input=@copy.txt", "was retracted", "--allow-retracted")
 	u.ok("consort job submit probe -f input=@copy.txt --allow-retracted", "was retracted")
+	u.want(1, "mkdir ~/night; cp copy.txt ~/night; consort job submit probe -f input=@$HOME/night", "was retracted")
 
 	u.ok(`rm copy.txt out; echo 'date +%N >new' >make.sh; echo 'cat more >old; date +%N >>more' >add.sh; echo 0 >more
 		consort run -q make.sh; consort prov retract new --reason wrong --yes; consort run -q make.sh`)
 	u.ok("consort run -q add.sh; consort prov retract more --reason wrong --yes; rm old")
 	u.want(125, "consort run --attach $(consort run -q --detach add.sh)", "has read the retracted file more")
+}
+
+func TestRetractedFileOfStoredProjectNeedsConsent(t *testing.T) {
+	u := atDev(t)
+	u.ok(`mkdir rows; echo uneven >flat.txt; echo dark >rows/1.txt; echo 'cat flat.txt >sci.txt' >a.sh`)
+	job := u.ok("consort run -q --detach --without rows a.sh")
+	u.ok("consort run -q --attach " + job)
+	u.want(1, "consort run -q --name s --without rows --each x=1,2 sh -c 'test {x} = 1'")
+	u.want(1, "consort run -q --name r --only-named --each f=@'rows/*' sh -c 'cat {f}; false'")
+	u.ok("consort prov retract flat.txt --reason wrong --yes; consort sweep retry r; rm flat.txt")
+
+	for _, line := range []string{"job submit --like " + job, "prov rerun sci.txt", "sweep retry s"} {
+		u.want(1, "consort "+line, "flat.txt is retracted: wrong", "--allow-retracted")
+		u.ok("consort " + line + " --allow-retracted")
+	}
+	u.ok("consort sweep wait r || consort prov retract rows/1.txt --reason noisy --yes")
+	u.want(1, "consort sweep retry r", "1.txt is retracted: noisy")
 }
 
 func TestRemovedInputDoesNotComeBack(t *testing.T) {

@@ -176,6 +176,12 @@ func takeJobRequest(f *request.Form) (jobs.Request, error) {
 	if err != nil {
 		return r, httperror.BadRequest(err.Error())
 	}
-	isAllowed, err := takeSwitch(f, userapi.AllowRetractedField)
-	return jobs.Request{Parameters: f.Values, Uploads: f.Files, Values: settings, AllowsRetracted: isAllowed}, err
+	if r.AllowsRetracted, err = takeSwitch(f, userapi.AllowRetractedField); err != nil {
+		return r, err
+	}
+	if r.AllowsRetractedInProject, err = takeSwitch(f, userapi.ProjectCheckedField); err != nil {
+		return r, err
+	}
+	r.Parameters, r.Uploads, r.Values = f.Values, f.Files, settings
+	return r, nil
 }

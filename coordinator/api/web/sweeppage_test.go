@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
+	"consort/shared/prov"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
 	"consort/shared/userapi"
@@ -268,4 +269,36 @@ func TestKeptColumnsSurviveTheForm(t *testing.T) {
 		form := w.GetAs(coordtest.Alice, html.UnescapeString(link)).Text()
 		table, column = strings.TrimSpace(html.UnescapeString(find(t, form, `name="form.table"[^>]*>([^<]*)`))), ""
 	}
+}
+
+func TestRetryWithRetractedInput(t *testing.T) {
+	w := newSweepWorld(t, "1")
+	w.complete("1")
+	var source string
+	testenv.WaitFor(t, "the job of the row", func() bool {
+		source = regexp.MustCompile(`\bj0\w+`).FindString(w.alice.Open(200, "/sweeps/scan"))
+		return source != ""
+	})
+	client, err := userapi.New(userapi.Config{Server: w.URL, Token: coordtest.Alice, HTTPClient: w.Client})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = client.SubmitSweep(t.Context(), userapi.SubmitSweep{
+		Name: "next", Definition: "spectrum", Values: userapi.Fields{"earlier": {"consort:" + source + "/answer"}},
+		Rows: &userapi.RowsTable{Columns: []string{"energy"}, Rows: []userapi.TableLine{{Cells: []string{"2"}}}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.alice.Submit("/sweeps/next/abort")
+	testenv.WaitFor(t, "the aborted row", func() bool {
+		return strings.Contains(w.alice.Open(200, "/sweeps/next/retry"), "Retry 1 row")
+	})
+	if _, err := client.Retract(t.Context(), userapi.Retract{Entity: prov.ResultID(source, "answer").String(), Reason: "a cloud"}); err != nil {
+		t.Fatal(err)
+	}
+
+	refused := w.alice.Send(coordtest.Form("/sweeps/next/retry"))
+	coordtest.CheckHas(t, refused.Text(), "was retracted", `name="form.retracted"`)
+	w.alice.Submit("/sweeps/next/retry", "form.retracted", "on")
 }

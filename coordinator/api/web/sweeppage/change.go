@@ -38,6 +38,8 @@ var changes = map[string]change{
 
 // changePage asks before a change.
 type changePage struct {
+	HasRetracted bool // a retry was refused because of a retracted input
+
 	Do, Title, Name, Progress string
 	Action, Back              string
 	Problems                  []string
@@ -114,6 +116,8 @@ func (v *sweepView) sendChange(c *fiber.Ctx, name string, typed *request.Form, r
 		p.Readers = append(p.Readers, reader{r.Kind() + " " + r.Name, "remove-" + r.Kind(), r.Name})
 	}
 	if name == "retry" {
+		isRetracted := func(problem definition.Problem) bool { return problem.Retracted }
+		p.HasRetracted = slices.ContainsFunc(httperror.Problems(refusal), isRetracted)
 		if err := v.addRetry(p, typed); err != nil {
 			return err
 		}
@@ -202,6 +206,8 @@ func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
 	for name, values := range form.Values {
 		switch text := strings.TrimSpace(values[0]); {
 		case text == "":
+		case name == "form.retracted":
+			r.AllowRetracted = true
 		case name == versionField:
 			r.Version = text
 		case name == setting.AvoidSiteField:

@@ -85,10 +85,12 @@ class Sweep(Task):
         version: str | None = None,
         params: Mapping[str, object] | None = None,
         settings: Mapping[str, object] | None = None,
+        allow_retracted: bool = False,
     ) -> Sweep:
         """Give new jobs to the rows that failed, and return the sweep as a new future. Later rows get `version` too."""
         code = self._client[f"{self._info['definition']}@{version or self.info['definitionVersion']}"]
         request = self._query(where) | code._changes(params or {}, settings) | ({"version": version} if version else {})
+        request["allowRetracted"] = allow_retracted
         change = self._connection.post(self._path("retry"), request, headers=new_key())
         warn_of(self.name, change)
         return self._renewed()
