@@ -57,7 +57,7 @@ var comparisons = []comparison{
 	{name: "store outside the project", script: "cd ..; " + store, runs: `for n in 3 2; do
 		$RUN sh job.sh $n 2>&1 | sed -n 's/.*Download them with: //p' | sh -e; done`},
 	{
-		name: "partly ignored table", script: "echo new >t/table.dat",
+		name: "partly ignored table", script: "echo new >t/table.dat", runs: "[ -z \"$RUN\" ] || RUN=\"$RUN --no-ignored\"; $RUN sh job.sh",
 		before: inRepository + "echo '*.f0' >.gitignore; mkdir t; echo old | tee t/table.{dat,info,f0}",
 	},
 	{name: "back into its directory", script: "mkdir -p ../scripts .consort; echo 1 | tee ../scripts/a .consort/b"},

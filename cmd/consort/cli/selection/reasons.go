@@ -46,6 +46,7 @@ const (
 	Home
 	Snapshots
 	Notebook
+	InputsDir
 	OwnOutput
 	OtherRows
 	MaybeProse
@@ -85,7 +86,8 @@ var topics = map[Reason]news.Topic{
 	OwnOutput:   news.Detail(because + "this command would write it again"),
 	Vanished:    news.Detail(because + "it was removed meanwhile"),
 
-	Special: {Text: because + "it is a broken or circular symbolic link, a pipe or a device"},
+	Special:   {Text: because + "it is a broken or circular symbolic link, a pipe or a device"},
+	InputsDir: news.Urgent(because + "Consort puts the results of other jobs in this directory; move your files elsewhere"),
 	MaybeProse: {Text: because + "this word in the shell command may not be a path; if it is a directory that the job " +
 		"needs, write a / after its name"},
 	OtherRows:     news.Urgent("Warning: the job does not get the rows of these sweeps; if it reads them, add --with"),

@@ -55,6 +55,8 @@ func (w *walk) whyLeftOut(p string, e fs.DirEntry, isNamed bool) Reason {
 		return Notebook
 	case e.IsDir() && w.Exists(p+"/"+SnapshotMarker):
 		return Snapshots
+	case p == script.InputsDir:
+		return InputsDir
 	case e.IsDir() && project.IsEnvironment(w.Local(p)):
 		return Environment
 	}
@@ -62,14 +64,10 @@ func (w *walk) whyLeftOut(p string, e fs.DirEntry, isNamed bool) Reason {
 }
 
 // checkName refuses an entry of a directory that the job cannot get under its name.
-func checkName(p string, isNamed bool) error {
-	switch {
-	case !project.IsAncestor(p) && filelist.CheckPath(p[3*project.LevelsUp(p):]) != nil:
+func checkName(p string) error {
+	if !project.IsAncestor(p) && filelist.CheckPath(p[3*project.LevelsUp(p):]) != nil {
 		return fmt.Errorf("%q cannot be uploaded, because its name is not UTF-8, has control characters or is too "+
 			"long; rename it, or leave it out with --without", p)
-	case p == script.InputsDir && !isNamed:
-		return fmt.Errorf("%s cannot be uploaded, because a job gets the results of other jobs there; rename it, or "+
-			"leave it out with --without", p)
 	}
 	return nil
 }

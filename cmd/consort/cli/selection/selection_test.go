@@ -238,7 +238,6 @@ func TestAdviceOnSize(t *testing.T) {
 func TestFilesThatCannotBeSentAreRefused(t *testing.T) {
 	for files, want := range map[string]string{
 		`touch $'a\nb'`:                          "control characters",
-		"mkdir work/consort-inputs":              "results of other jobs",
 		"ln -s .git/annex/objects/x/y cube.fits": "git annex get",
 	} {
 		r := newProject(t, inRepository(files))

@@ -276,7 +276,7 @@ func (w *walk) isJournalOfSent(p string, e fs.DirEntry) bool {
 
 // addEntry is add for an entry of a directory.
 func (w *walk) addEntry(p string, e fs.DirEntry, why Reason, above []fs.FileInfo) error {
-	if err := checkName(p, why.IsNamed()); err != nil {
+	if err := checkName(p); err != nil {
 		return err
 	}
 	if e.Type() == fs.ModeSymlink && w.Exists(p) {
