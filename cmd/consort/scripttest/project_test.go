@@ -24,7 +24,7 @@ func TestProjectInSweepsAndElsewhere(t *testing.T) {
 	u.ok(scan, "nothing is missing", "--only-failed: ../all\n")
 	u.ok(`consort run --name next --each n=1 sh -c 'cat scan/*/out >out' {n}; cat next/1/out`, "1:flux\n2:flux")
 	u.ok(`consort run --name all --each n=1 sh -c 'cat */1/out >sum' {n}; cat all/1/sum; rm -r all`, "1:flux\n2:flux\n1:flux")
-	u.ok(strings.Replace(scan, "scan", "again", 1)+"; rm -r again", "does not get the rows of these sweeps; if it reads them, add --with: scan")
+	u.ok(strings.Replace(scan, "scan", "again", 1)+"; rm -r again", "If it reads them, add --with-ignored work/scan")
 	u.ok(scan, "nothing is missing")
 	u.ok(strings.Replace(scan, "run", "run --replace", 1), "new jobs for 2 rows")
 	u.want(125, "echo more >../data/a; "+scan, "has changed: ../data/a\n")

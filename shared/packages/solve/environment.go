@@ -62,11 +62,11 @@ func (p *Project) fill(ctx context.Context, e packages.Environment) (*draft, err
 	}
 	d, err := p.choosePython(ctx, e, specs)
 	if isFinal(err) && specs != nil && p.Python == "" {
-		return nil, fmt.Errorf("%w\nThe project's requires-python is %s.", err, p.Allowed)
+		return nil, fmt.Errorf("%w\nThe project's requires-python is %s", err, p.Allowed)
 	}
 	if isFinal(err) && specs != nil {
 		return nil, fmt.Errorf("%w\nThe project asks for Python %s. To choose another version, write it into the file "+
-			".python-version.", err, p.Python)
+			".python-version", err, p.Python)
 	}
 	if err != nil {
 		return nil, err

@@ -158,6 +158,9 @@ func (s *Script) isOfSite(typed, p string) bool {
 func (s *Script) nameArgument(text string, isAsTyped bool) error {
 	p := s.relative(text)
 	found := s.dir().Glob(p)
+	if beginsAsRegexp.MatchString(p) {
+		found = nil
+	}
 	if found == nil {
 		found = []string{extension.ReplaceAllString(p, "")}
 	}
@@ -191,3 +194,6 @@ func (s *Script) nameArgument(text string, isAsTyped bool) error {
 	}
 	return nil
 }
+
+// beginsAsRegexp matches a name such as ".*", which as a pattern would upload all hidden files.
+var beginsAsRegexp = lazyregexp.New(`(^|/)\.[*?\[]`)

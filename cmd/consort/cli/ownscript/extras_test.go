@@ -85,7 +85,7 @@ func TestWhatTheProjectAdds(t *testing.T) {
 		},
 		{
 			name: "trial of the same program", files: ignoresOut, produced: byPath{"out/a": "1"}, command: Command{Results: "b"},
-			sent: "out/", note: "add --with: out\n", lacksData: true,
+			sent: "out/", lacksData: true,
 		},
 		{
 			name: "module that a nested repository ignores", command: Command{Words: []string{"a.py"}, Env: []string{"PYTHONPATH=sub"}},

@@ -88,6 +88,7 @@ func TestWhatIsSent(t *testing.T) {
 			name: "ignored but named", files: ignored, command: Command{Words: []string{"cat", "--in=x.dat"}},
 			sent: "a, plots/, raw/, x.dat", arguments: []string{"--in=x.dat"},
 		},
+		{name: "regular expression", files: "touch .env", command: Command{Words: []string{"grep", ".*"}}},
 		{name: "with", files: ignored, command: Command{With: []string{"y.dat"}}, sent: "a, plots/, raw/, y.dat"},
 		{name: "without a match", files: "touch a", command: Command{Without: []string{"b"}}, sent: "a", note: "matches no file"},
 		{

@@ -71,6 +71,9 @@ func (w *walk) addIgnored() error {
 		lacking := search.run(s)
 		_, isDecided := w.Decisions.IsSent[s.pattern]
 		w.declined[s.path] = isDecided
+		if search.hasKeptBack && !isDecided && !w.Decisions.LeavesOthers && !w.OnlyNamed {
+			w.keptBack[s.pattern] = true
+		}
 		switch {
 		case lacking == nil || w.OnlyNamed:
 		case !isDecided && !w.Decisions.LeavesOthers:
@@ -112,6 +115,15 @@ func (w *walk) addAdmitted() (others []*skippedPath, _ error) {
 	return others, nil
 }
 
+// warnOfKeptBack speaks in each command until the user decides, because only the user knows whether a script resumes
+// from its earlier outputs or needs them.
+func (w *walk) warnOfKeptBack() {
+	for _, pattern := range slices.Sorted(maps.Keys(w.keptBack)) {
+		w.News.Insistf("Warning: the job does not get the ignored outputs of this script's other runs, or of later steps. "+
+			"If it reads them, add --with-ignored %s, and otherwise --without-ignored %[1]s", shellword.Quote(pattern))
+	}
+}
+
 // checkWanted refuses a mistyped pattern. An undecided directory can have a repository with further patterns.
 func (w *walk) checkWanted() error {
 	for _, pattern := range w.Wanted {
@@ -133,13 +145,10 @@ func (w *walk) declinedPatterns() (patterns []string) {
 	return patterns
 }
 
-// checkArguments looks at the ignored files in the directories that arguments name. Such an argument can be a mere
-// word, as in "--mode train".
+// checkArguments looks at the ignored files that arguments bring along as directories or patterns. Such an argument can
+// be a mere word, as in "--mode train".
 func (w *walk) checkArguments() error {
 	met := slices.DeleteFunc(w.inArguments, func(s *skippedPath) bool { return !w.Has(s.path) || w.isNamedItself(s.path) })
-	if w.OnlyNamed {
-		return nil
-	}
 	if err := w.namePatterns(met); err != nil {
 		return err
 	}
@@ -148,9 +157,9 @@ func (w *walk) checkArguments() error {
 		switch isSent, isDecided := w.Decisions.IsSent[s.pattern]; {
 		case !isDecided:
 			w.remarks.Add(news.Urgent("Warning: git ignores these files, but they are uploaded because an argument "+
-				"names their directory"), s.path)
+				"matches them or their directory"), s.path)
 		case !isSent:
-			return errContradiction(s.path, "an argument names its directory", s.pattern)
+			return errContradiction(s.path, "an argument matches it or its directory", s.pattern)
 		}
 	}
 	return nil
@@ -182,11 +191,17 @@ func (w *walk) checkLinkedDirs() error {
 	return nil
 }
 
-func (w *walk) isNamedItself(p string) bool { return w.visited[p] || w.isNamedByWith(p) }
+func (w *walk) isNamedItself(p string) bool {
+	return slices.Contains(w.Names, Name{p, Named}) || slices.Contains(w.Rows, p) || w.isNamedByWith(p)
+}
 
 func errContradiction(p, why, pattern string) error {
+	with := path.Dir(p)
+	if project.IsAncestor(with) {
+		with = p
+	}
 	return fmt.Errorf("the job would get %s, because %s, but you have decided to leave out %s; add --with %s or --without %s",
-		p, why, pattern, shellword.Quote(path.Dir(p)), shellword.Quote(path.Base(pattern)))
+		p, why, pattern, shellword.Quote(with), shellword.Quote(path.Base(pattern)))
 }
 
 // measure helps the user to decide, so it passes over what it cannot read.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"consort/cmd/consort/cli/history"
+	"consort/cmd/consort/cli/news"
 )
 
 func TestIgnoredFilesNeedADecision(t *testing.T) {
@@ -130,14 +131,20 @@ func TestDecisionAlsoHoldsForPackage(t *testing.T) {
 
 func TestDeclinedFilesHaveNoSideDoor(t *testing.T) {
 	for _, c := range []struct {
-		files string
-		names []Name
+		files     string
+		names     []Name
+		onlyNamed bool
 	}{
+		{files: "mkdir work/d; touch work/d/{a.key,b}", names: []Name{{"d/a.key", Matched}}},
+		{files: "mkdir work/d; touch work/d/a.key", names: []Name{{"d", Named}}, onlyNamed: true},
 		{files: "mkdir work/d; touch work/d/a.key", names: []Name{{"d", Named}}},
 		{files: "mkdir ~/store; touch ~/store/a.key; ln -s ~/store work/d"},
 	} {
 		r := newProject(t, inRepository("echo '*.key' >.gitignore; "+c.files))
 		r.Decisions.IsSent = map[string]bool{"*.key": false}
+		if r.OnlyNamed = c.onlyNamed; c.onlyNamed {
+			r.Names = nil
+		}
 		r.Names = append(r.Names, c.names...)
 		if _, err := Select(t.Context(), r); err == nil || !strings.Contains(err.Error(), "--with d or --without '*.key'") {
 			t.Errorf("after %s: got the error %v, want a refusal of d/a.key", c.files, err)
@@ -155,8 +162,10 @@ func TestAdmittedOutputsOfOtherCommandsAreSent(t *testing.T) {
 	r.Produced.Files = map[string]history.ProducedFile{r.Local("a.dat"): {Grant: history.Grant{Command: "gen", Main: "make"}}}
 	r.Main = "make"
 	r.Results = r.Local("out")
-	if list := mustSelect(t, r); list.Has("a.dat") || !strings.Contains(notesOf(list), "add --with: a.dat") {
-		t.Errorf("sent %q with the notes %q, want a warning in place of the trial's output", sentPaths(list), notesOf(list))
+	var said string
+	r.News = news.New(func(line string) { said += line })
+	if list := mustSelect(t, r); list.Has("a.dat") || !strings.Contains(said, "--with-ignored '*.dat'") {
+		t.Errorf("sent %q and said %q, want a warning in place of the trial's output", sentPaths(list), said)
 	}
 
 	r.Decisions.IsSent = map[string]bool{"*.dat": true}

@@ -101,25 +101,11 @@ func (l *List) TrialOutputs() map[string]bool {
 	return isOutput
 }
 
-// findOwnDirs returns the directories with outputs of a sweep's script.
-func (r *Request) findOwnDirs() map[string]bool {
-	dirs := map[string]bool{}
-	for local, made := range r.Produced.Files {
-		for dir := filepath.Dir(local); r.Sweep != "" && r.isOfScript(made) && !dirs[dir]; dir = filepath.Dir(dir) {
-			dirs[dir] = true
-		}
-	}
-	return dirs
-}
-
-// isUnwantedRow reports whether a directory is the row of an earlier sweep that the job gets only on request.
-//
-// A row that is named after a URL can have a key in its name, which would enter this job's record. And each row of a
-// sweep would copy all rows of the script's earlier sweeps.
+// isUnwantedRow reports whether a directory is a row that is named after a URL. That name can have a key, which would
+// enter this job's record.
 func (w *walk) isUnwantedRow(p string) bool {
 	const schemeEnd = "___" // "://" in the name of a row
-	mayBeUnwanted := strings.Contains(path.Base(p), schemeEnd) || w.ownDirs[w.Local(p)]
-	return mayBeUnwanted && w.isRow(p)
+	return strings.Contains(path.Base(p), schemeEnd) && w.isRow(p)
 }
 
 func (w *walk) isRow(p string) bool { return delivery.ReadRowFolder(w.Local(p)).Sweep != "" }

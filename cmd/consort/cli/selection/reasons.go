@@ -90,7 +90,7 @@ var topics = map[Reason]news.Topic{
 	InputsDir: news.Urgent(because + "Consort puts the results of other jobs in this directory; move your files elsewhere"),
 	MaybeProse: {Text: because + "this word in the shell command may not be a path; if it is a directory that the job " +
 		"needs, write a / after its name"},
-	OtherRows:     news.Urgent("Warning: the job does not get the rows of these sweeps; if it reads them, add --with"),
+	OtherRows:     news.Urgent("Warning: the job does not get the rows in these directories that are named after URLs; if it reads them, add --with"),
 	PrivateModule: news.Urgent(because + "git ignores this module or it is behind a symbolic link" + addIt),
 	Edited:        news.Urgent(because + "git ignores it, and it has changed since a job produced it" + addIt),
 	SavedState: news.Urgent("The rows start without these files, which match --checkpoint; if one of them is an input, add " +

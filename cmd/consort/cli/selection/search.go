@@ -6,7 +6,6 @@ import (
 	"path"
 	"path/filepath"
 
-	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/shared/delivery"
 )
@@ -18,17 +17,14 @@ const (
 	maxOtherEntries = 100_000
 )
 
-var keptBack = news.Urgent("Warning: the job does not get the ignored outputs of earlier runs of this script, or of " +
-	"later steps; if it reads them, add --with")
-
 // search looks into the ignored paths that are not sent. The job gets the outputs of earlier jobs from them, and their
 // directories.
 type search struct {
 	*walk
 
-	promises map[string]bool // directories with produced files below
-	path     string          // that is being searched
-	found    []foundPath
+	promises    map[string]bool // directories with produced files below
+	hasKeptBack bool            // outputs of other commands, at the current path
+	found       []foundPath
 
 	emptyDirs, otherEntries int
 	emptyDirsOfPath         int
@@ -59,7 +55,7 @@ func newSearch(from *walk) *search {
 
 // run searches one path, and returns what needs the user's decision.
 func (w *search) run(s *skippedPath) (lacking []string) {
-	w.path = s.path
+	w.hasKeptBack = false
 	w.found = nil
 	w.emptyDirsOfPath = 0
 	lacking = w.visit(s.path, delivery.WithoutLinks(w.Local(s.path)), s.above).lacking
@@ -96,9 +92,7 @@ func (w *search) visit(p, resolved string, above []fs.FileInfo) searched {
 	}
 	if why := w.whyKeptBack(resolved); why != 0 {
 		w.leave(p, why)
-		if why == KeptBack {
-			w.remarks.Add(keptBack, w.path)
-		}
+		w.hasKeptBack = w.hasKeptBack || why == KeptBack
 		return searched{keepsBack: true}
 	}
 

@@ -81,11 +81,11 @@ type walk struct {
 	visited     map[string]bool        // named paths
 	ignored     map[string]ignoredPath // by the gitName of the absolute path
 	pending     []*skippedPath
-	inArguments []*skippedPath  // ignored, but in a directory that an argument names
+	inArguments []*skippedPath  // ignored, but matched by an argument
 	patterns    map[string]bool // that ignore a path
 	undecided   []Undecided
 	suppliers   map[string]bool // see findSuppliers
-	ownDirs     map[string]bool // see findOwnDirs
+	keptBack    map[string]bool // undecided patterns with outputs that the job does not get
 	doubt       error           // git could not say what it ignores
 	links       []string        // among the sent paths
 }
@@ -97,7 +97,7 @@ func newWalk(ctx context.Context, r Request) *walk {
 	}
 	return &walk{
 		List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]ignoredPath{}, patterns: map[string]bool{},
-		suppliers: r.findSuppliers(), ownDirs: r.findOwnDirs(),
+		suppliers: r.findSuppliers(), keptBack: map[string]bool{},
 	}
 }
 
@@ -135,6 +135,7 @@ func Select(ctx context.Context, r Request) (*List, error) {
 		return nil, err
 	}
 	w.checkLinks()
+	w.warnOfKeptBack()
 	return w.List, nil
 }
 

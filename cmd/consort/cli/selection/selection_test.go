@@ -102,7 +102,7 @@ func TestSelect(t *testing.T) {
 		{name: "ignored without a repository", files: ignored, sent: "a, plots/, raw/", note: "plots/old.png, raw"},
 		{
 			name: "ignored but matched", files: ignored, names: []Name{{"x.dat", Matched}}, sent: "a, plots/, raw/, x.dat",
-			note: "an argument matches them: x.dat",
+			note: "matches them or their directory: x.dat",
 		},
 		{name: "without", files: "mkdir d; touch a big.log d/b.log", without: "*.log", sent: "a, d/", why: reasons{"d/b.log": Excluded}},
 		{

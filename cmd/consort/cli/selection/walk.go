@@ -34,9 +34,12 @@ func (w *walk) leave(p string, why Reason) {
 func (w *walk) remark(text, p string) { w.remarks.Add(news.Topic{Text: text}, p) }
 
 func (w *walk) addNames() error {
+	if w.OnlyNamed && w.declinedPatterns() != nil {
+		w.askGit(project.Up(w.Levels))
+	}
 	for _, name := range w.Names {
-		if name.Reason == Matched && w.ignored[gitName(w.Local(name.Path))].path != "" {
-			w.remark("Warning: git ignores these files, but they are uploaded because an argument matches them", name.Path)
+		if as := w.ignored[gitName(w.Local(name.Path))]; name.Reason == Matched && as.path != "" {
+			w.inArguments = append(w.inArguments, &skippedPath{path: name.Path, as: as})
 		}
 
 		var err error
