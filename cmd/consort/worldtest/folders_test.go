@@ -187,7 +187,9 @@ grep -c night.csv.gz "$CONSORT_INPUTS" >>answer.txt`
 }
 
 func longPathsArrive(u *user) {
-	ref := u.runLine(`n=$(printf %0240d 0); mkdir -p out/$n/$n/$n/$n/$n; cd out/$n/$n/$n; touch $(seq 320) $n/$n/deep`)
+	const line = `n=$(printf %0240d 0); mkdir -p out/$n/$n/$n/$n/$n; cd out/$n/$n/$n; touch $(seq 320) $n/$n/deep`
+	id, _ := u.cli(3, "job", "submit", "folders", "--wait", "-p", "line="+line) // the deepest file is lost
+	ref := userapi.Ref{Definition: "folders", ID: id}
 	job := u.job(ref)
 	if job.Results[0].Files != 320 || !strings.Contains(fmt.Sprint(job.Notes), "more than 1024 bytes") ||
 		!strings.Contains(u.readLog(ref, "stderr"), `0/deep"`) {

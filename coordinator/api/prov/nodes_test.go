@@ -152,7 +152,8 @@ func TestAllNodes(t *testing.T) {
 	w.retract(prov.ResultID(id, "files").String())
 	t.Run("completed", func(t *testing.T) { w.allNodes(t, job) })
 
-	next := w.Create("rich", "PHASE", "RUN", "data", "consort:"+id+"/answer", "data", "consort:"+id+"/files/out/a b")
+	next := w.Create("rich", "PHASE", "RUN", "ALLOW-RETRACTED", "true",
+		"data", "consort:"+id+"/answer", "data", "consort:"+id+"/files/out/a b")
 	w.site.TakeLease().Fail("user", "no", siteapi.Facts{})
 	t.Run("failed", func(t *testing.T) { w.allNodes(t, next) })
 	if a := w.Do(coordtest.Request{Method: http.MethodDelete, Path: job}); a.Status != http.StatusSeeOther {

@@ -40,7 +40,7 @@ func testBuildsInCopy(a *author) {
 
 	p := a.step(".", "r.txt")
 	p.WithheldFrom = withholding("local.py")
-	a.wantLocked(p, "far==1 halo==1 pure==1", "without your environment variables")
+	a.wantLocked(p, "far==1 halo==1 pure==1", "without the variables of your shell")
 	if after := a.run(a.dir, "find", "."); after != before {
 		a.Errorf("the project has\n%swant\n%s", after, before)
 	}
