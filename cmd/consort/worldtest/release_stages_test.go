@@ -365,7 +365,7 @@ func (w *takeover) wantLog(command string) {
 }
 
 func (w *takeover) checkCode() {
-	w.wantPrinted("consort job results get "+w.id+" -d results >&2; cat results/*", "input\nscrap")
+	w.wantPrinted("consort job results get "+w.id+" -d results >&2 || true; cat results/*", "input\nscrap") // it may have failed
 }
 
 // wantCopy checks a job in a copy of its project, which must return only the given files.
