@@ -399,7 +399,7 @@ func TestStoredJobsAndCrateOfThirdRelease(t *testing.T) {
 	old.startDevOf(released.Consort, "")
 	old.until(released.Consort + " site ls | grep -q online")
 	old.ok("cp " + u.home + "/study/work/{plot.sh,in,notes.md} .; " + released.Consort + " run plot.sh")
-	old.ok(released.Consort + strings.TrimPrefix(export, "consort") + "fig")
+	old.ok(released.Consort + strings.TrimPrefix(askingExport, "consort") + "fig")
 	u.ok("cp "+old.home+"/s.crate.zip ~; "+runCrate, "is consistent", "fig: identical", "!Warning")
 }
 

@@ -159,7 +159,7 @@ func TestFigureRunsAgain(t *testing.T) {
 	u.ok("cp " + testdata("figure/draw") + "/* .; consort run draw.py sweep:periods:partial sweep:scan/curve:partial")
 	u.ok("consort prov cite figure3.pdf; consort prov cite figure3.pdf --bibtex", "orbit 1 (2 jobs; doi:10.1038/s41586-020-2649-2)",
 		"orbit 2 (1 job;", "period 1 (3 jobs)", "at oslo and rome", "core hours", `velocities \& their`, "Script draw.py", "draw.py used Python 3.")
-	u.ok(export+"figure3.pdf --packages; python3 -m zipfile -e ~/s.crate.zip ~/s", "3 steps with 7 jobs", "!Left out")
+	u.ok(export+"figure3.pdf --packages; python3 -m zipfile -e ~/s.crate.zip ~/s", "3 steps with 7 jobs", "Left out: 1 file", "!dependencies of")
 	unpacked := u.ok("echo ~/s")
 	t.Run("validators", func(t *testing.T) {
 		if problems := schemas.CrateProblems(t, unpacked); problems != "" {
