@@ -94,9 +94,10 @@ func (w *walk) settleCheckpoints() error {
 }
 
 func (w *walk) isNamedByWith(p string) bool {
-	return slices.ContainsFunc(w.Names, func(name Name) bool {
-		return name.Reason == With && (name.Path == "." || project.IsWithin(p, name.Path))
-	})
+	for !w.names[Name{p, With}] && p != path.Dir(p) {
+		p = path.Dir(p)
+	}
+	return w.names[Name{p, With}]
 }
 
 // leadsToCheckpoint also follows symbolic links, because a job gets a copy of their target.

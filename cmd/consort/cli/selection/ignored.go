@@ -191,8 +191,9 @@ func (w *walk) checkLinkedDirs() error {
 	return nil
 }
 
+// isNamedItself reports whether the command spells a path out, or --with covers it.
 func (w *walk) isNamedItself(p string) bool {
-	return slices.Contains(w.Names, Name{p, Named}) || slices.Contains(w.Rows, p) || w.isNamedByWith(p)
+	return w.names[Name{p, Named}] || w.names[Name{p, OfRow}] || w.isNamedByWith(p)
 }
 
 func errContradiction(p, why, pattern string) error {

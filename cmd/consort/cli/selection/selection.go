@@ -78,6 +78,7 @@ type walk struct {
 	*List
 	ctx context.Context
 
+	names       map[Name]bool          // Names and Rows
 	visited     map[string]bool        // named paths
 	ignored     map[string]ignoredPath // by the gitName of the absolute path
 	pending     []*skippedPath
@@ -95,8 +96,16 @@ func newWalk(ctx context.Context, r Request) *walk {
 		Request: r, sent: map[string]File{}, leftOut: map[string]Reason{}, remarks: news.Notes{},
 		declined: map[string]bool{}, emptyMetadata: map[string]File{},
 	}
+	names := map[Name]bool{}
+	for _, name := range r.Names {
+		names[name] = true
+	}
+	for _, p := range r.Rows {
+		names[Name{p, OfRow}] = true
+	}
 	return &walk{
-		List: list, ctx: ctx, visited: map[string]bool{}, ignored: map[string]ignoredPath{}, patterns: map[string]bool{},
+		List: list, ctx: ctx, names: names,
+		visited: map[string]bool{}, ignored: map[string]ignoredPath{}, patterns: map[string]bool{},
 		suppliers: r.findSuppliers(), keptBack: map[string]bool{},
 	}
 }
