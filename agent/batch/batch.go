@@ -207,6 +207,7 @@ type Status struct {
 	Ran time.Duration
 
 	WaitsInVain bool // one of its dependencies can never be satisfied
+	IsAwaited   bool // another job of the account waits for it, by its id or as a singleton
 
 	Dir       string        // its working directory; may be empty
 	TimeLimit time.Duration // its wall time; 0: none, or not known

@@ -15,8 +15,13 @@ var slurmJob = lazyregexp.New(`^\d+(_(\d+|\*))?(\+\d+)?$`)
 // conditions are for Consort: each has the form KIND:TARGET, or joins such alternatives with "?". sweepOf returns the
 // sweep for the id of an array, or "".
 func SplitDependency(text string, sweepOf func(id string) string) (forSlurm string, forConsort []string, _ error) {
+	single, err := expandRanges(text)
+	if err != nil {
+		return "", nil, err
+	}
+
 	var ofSlurm []string
-	for item := range strings.FieldsFuncSeq(text, isSeparator) {
+	for item := range strings.FieldsFuncSeq(single, isSeparator) {
 		if strings.EqualFold(item, "singleton") {
 			ofSlurm = append(ofSlurm, item)
 			continue
@@ -44,10 +49,33 @@ func SplitDependency(text string, sweepOf func(id string) string) (forSlurm stri
 		return text, nil, nil
 	case !strings.Contains(text, "?"):
 		return strings.Join(ofSlurm, ","), forConsort, nil
-	case ofSlurm != nil || strings.Contains(text, ","):
+	case ofSlurm != nil || strings.Contains(single, ","):
 		return "", nil, errors.New(`with "?", name either only Consort jobs or only Slurm jobs, and do not use ","`)
 	}
 	return "", []string{strings.Join(forConsort, "?")}, nil
+}
+
+// maxTasksInRange is far above what a command line of sbatch can usefully name.
+const maxTasksInRange = 100_000
+
+var rangeOfTasks = lazyregexp.New(`([^:,?]+)_\[([^\]]*)\]`)
+
+// expandRanges names the tasks of each range one by one, as Slurm does: afterok:7_[1-2] becomes afterok:7_1:7_2.
+func expandRanges(text string) (single string, err error) {
+	single = rangeOfTasks.ReplaceAllStringFunc(text, func(target string) string {
+		m := rangeOfTasks.FindStringSubmatch(target)
+		array, wrong := ParseArray(m[2], maxTasksInRange)
+		if wrong != nil {
+			err = fmt.Errorf("%s: %w", target, wrong)
+		}
+
+		var tasks []string
+		for _, task := range array.Tasks {
+			tasks = append(tasks, fmt.Sprint(m[1], "_", task))
+		}
+		return strings.Join(tasks, ":")
+	})
+	return single, err
 }
 
 // foreignNumber matches the digits of Consort's ids. Slurm would not wait for a job that it does not know.
@@ -82,7 +110,8 @@ var conditionTarget = lazyregexp.New(`^(\d+(?:_\d+)?)(?:_\*)?(\+\d+)?`)
 
 // Conditions reads the value of --dependency, also as squeue prints it: "afterok:7_*(unfulfilled)".
 func Conditions(text string) (all []Condition) {
-	for item := range strings.FieldsFuncSeq(strings.ToLower(text), isSeparator) {
+	single, _ := expandRanges(text) // sbatch refuses a malformed range
+	for item := range strings.FieldsFuncSeq(strings.ToLower(single), isSeparator) {
 		if strings.HasPrefix(item, "singleton") {
 			all = append(all, Condition{Kind: "singleton"})
 			continue

@@ -164,6 +164,13 @@ func TestSplitDependency(t *testing.T) {
 		"afterok:1234567890_2:a_*": "[afterok:scan_2 afterok:a]",
 		"afterok:0174":             "use the full id",
 		"afterok:":                 "missing",
+
+		"afterok:32_[1-3,7]":           "afterok:32_[1-3,7][]",
+		"afterok:32_[1,3]:a":           "afterok:32_1,afterok:32_3[afterok:a]",
+		"afterok:a_b_[0-4:2]":          "[afterok:a_b_0 afterok:a_b_2 afterok:a_b_4]",
+		"afterok:1234567890_[1-2]":     "[afterok:scan_1 afterok:scan_2]",
+		"afterok:a_[1,2]?afternotok:b": "[afterok:a_1?afterok:a_2?afternotok:b]",
+		"afterok:32_[3-1]":             "32_[3-1]: expected task numbers",
 	} {
 		if got := fmt.Sprint(SplitDependency(text, sweepOf)); !strings.Contains(got, want) {
 			t.Errorf("--dependency=%s gives %s, want %s", text, got, want)
@@ -177,5 +184,12 @@ func TestTaskList(t *testing.T) {
 		if got := TaskList(a.Tasks); got != want || err != nil {
 			t.Errorf("the tasks %v are written as %s (%v), want %s", a.Tasks, got, err, want)
 		}
+	}
+}
+
+func TestConditionsOfRange(t *testing.T) {
+	const want = "[afterok:32_1 afterok:32_3 afterok:9 singleton]"
+	if got := fmt.Sprint(Conditions("afterok:32_[1,3]:9,singleton")); got != want {
+		t.Errorf("the conditions are %s, want %s", got, want)
 	}
 }

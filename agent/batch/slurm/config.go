@@ -116,7 +116,7 @@ func variableProblem(name, value string) string {
 
 // environment returns the variables of all commands. The last one of two with the same name counts.
 func (c Config) environment() []string {
-	// Without SLURM_BITSTR_LEN, sacct shortens the list of the members of an array.
+	// Without SLURM_BITSTR_LEN, squeue and sacct shorten the list of the members of an array.
 	return append([]string{"SLURM_TIME_FORMAT=%s", "SLURM_BITSTR_LEN=0"}, c.siteVariables()...)
 }
 

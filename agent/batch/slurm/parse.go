@@ -49,7 +49,7 @@ func checkQueue(out string) error {
 	list := records(out, 7)
 	isReadable := func(f []string) bool { return f[0] == "JOBID" || idPattern.MatchString(f[0]) && isState(f[2]) }
 	for _, f := range list {
-		if batch.ValidName(f[1]) && !isReadable(f) {
+		if batch.ValidName(f[1]) && !isReadable(f) || idsOfLine(f[0]) == nil {
 			return unreadable("squeue", strings.Join(f, " "))
 		}
 	}
@@ -70,7 +70,7 @@ func parseQueue(out string) []batch.Status {
 	details := detailsByID(out)
 	for _, f := range all {
 		id, isLeader := leaderID(f[0])
-		st := batch.Status{Ref: batch.Ref{ID: id, Name: f[1], Index: indexOf(id)}, Reason: f[3]}
+		st := batch.Status{Ref: batch.Ref{Name: f[1]}, Reason: f[3]}
 		if more := details[f[0]]; more != nil {
 			addDetails(&st, more)
 		}
@@ -78,7 +78,7 @@ func parseQueue(out string) []batch.Status {
 			continue // not a job of an agent
 		}
 		st.State, st.Cause = state(f[2], f[3])
-		st.WaitsInVain = f[3] == "DependencyNeverSatisfied"
+		st.WaitsInVain = f[2] == "PENDING" && f[3] == neverSatisfied           // a cancelled job keeps its last reason
 		if isIdle && st.State == batch.Queued && userLimit.MatchString(f[3]) { // so the job alone exceeds it
 			st.State = batch.Stuck
 		}
@@ -92,10 +92,16 @@ func parseQueue(out string) []batch.Status {
 		if st.State == batch.Running || st.State == batch.Suspended {
 			st.Ran, _ = parseDuration(f[6])
 		}
-		list = append(list, st)
+		for _, own := range idsOfLine(id) {
+			st.ID = own
+			st.Index = indexOf(own)
+			list = append(list, st)
+		}
 	}
 	return list
 }
+
+const neverSatisfied = "DependencyNeverSatisfied"
 
 // explanations are what Slurm's most frequent reasons mean, for people who do not know Slurm.
 var explanations = map[string]string{

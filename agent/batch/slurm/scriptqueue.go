@@ -55,8 +55,10 @@ type others struct {
 func (o *others) note(list []batch.Status, out string) {
 	origins := map[string]batch.OtherJob{}
 	for _, f := range records(out, len(originFields)) {
-		id, _ := leaderID(f[0])
-		origins[id] = batch.OtherJob{Submitted: parseTime(f[1]), Host: f[2], Session: f[3]}
+		leader, _ := leaderID(f[0])
+		for _, id := range idsOfLine(leader) {
+			origins[id] = batch.OtherJob{Submitted: parseTime(f[1]), Host: f[2], Session: f[3]}
+		}
 	}
 
 	var jobs []batch.OtherJob

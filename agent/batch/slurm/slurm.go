@@ -12,6 +12,7 @@
 //   - advise.go: the setting with which Slurm takes a job that it has refused
 //   - array.go: job arrays and the ids of their members
 //   - avoid.go: nodes that jobs must not get
+//   - queue.go: how the queue is read
 //   - parse.go: the output of squeue and sacct
 //   - preempt.go: jobs that fail because they are about to be preempted
 //   - check.go: problems that an administrator can correct
@@ -88,33 +89,6 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 	}
 	return c, nil
 }
-
-// Queue returns the jobs of the agent's account, also those in hidden partitions. Slurm lists a job for some minutes
-// after its end, by default five.
-func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.query(ctx, "squeue", "--me", "--all", "--array", "--states=all", "--Format="+queueFormat)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkQueue(out); err != nil {
-		return nil, err
-	}
-	list := parseQueue(out)
-	markPreempted(list, out)
-	s.others.note(list, out)
-	return list, nil
-}
-
-// queueFormat has all that the agent needs, so that one command is enough. Each job has four records, which differ in
-// their numbers of fields. A mark can only follow a field, so a spare field comes first. Fields without a width are
-// not cut off.
-var queueFormat = func() string {
-	format := "JobArrayID:"
-	for _, fields := range [][]string{queueFields, detailFields, originFields, preemptFields} {
-		format += recordMark + "," + strings.Join(fields, ":"+fieldMark+",") + ":"
-	}
-	return format
-}()
 
 // maxRefs is the greatest number of jobs in one command. It keeps the load on Slurm's database low.
 const maxRefs = 500
