@@ -91,11 +91,6 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 				return err
 			}
 		}
-		if seen.CutOff != (batch.CutOff{}) {
-			if err := a.leaveBeforeTarget(seen.CutOff); err != nil {
-				return err
-			}
-		}
 		if seen.Record.Ended {
 			failpoint.Here("agent-after-exit-file")
 			return a.saveEnd(ctx, seen.Record)

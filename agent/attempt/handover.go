@@ -8,6 +8,7 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
+	"consort/agent/batch/slurm"
 	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/setting"
@@ -53,17 +54,25 @@ func (a *Attempt) noteArrayID() error {
 	return a.rt.Numbers.NoteArray(a.Array(), id)
 }
 
-// giveBack returns the lease of a job for which Slurm cannot keep the queue. The coordinators then keep it waiting.
+// giveBack returns the lease of a job that Slurm has not taken, or has given up. The coordinators then judge its
+// dependencies.
 func (a *Attempt) giveBack(ctx context.Context, why error) error {
+	isArrayRefused := errors.Is(why, batch.ErrNoArray) || errors.Is(why, batch.ErrCannotWait) && a.followsSameTask()
+	if isArrayRefused {
+		if option := slurm.NeedsOneArray(&a.record().Slurm.Script); option != "" {
+			return job.Failf(definition.ClassUser, "%s needs one array in Slurm, but %v", option, why)
+		}
+	}
+
 	a.mu.Lock()
 	a.returnReason = why.Error()
-	a.isArrayRefused = errors.Is(why, batch.ErrNoArray) || errors.Is(why, batch.ErrCannotWait) && a.followsSameTask()
+	a.isArrayRefused = isArrayRefused
 	a.beginRecall()
 	a.mu.Unlock()
 	return wake.Await(ctx, nil)
 }
 
-var errNeverSatisfied = errors.New("Slurm says that a dependency can never be satisfied") //lint:ignore ST1005 a name
+var errNeverSatisfied = errors.New(siteapi.NeverSatisfied)
 
 // endVainWait ends the wait of a job script that Slurm will never start. Only the coordinators can judge a dependency on
 // their own jobs, and can run the job after a retry of these.
@@ -75,38 +84,12 @@ func (a *Attempt) endVainWait(ctx context.Context) error {
 		return a.giveBack(ctx, errNeverSatisfied)
 	}
 
-	return a.cancelWaiting(job.Failf(definition.ClassUser, "%v (DependencyNeverSatisfied), so the job was cancelled",
-		errNeverSatisfied))
-}
-
-// leaveBeforeTarget takes a job script out of Slurm's queue, because a job that it waits for leaves the queue.
-func (a *Attempt) leaveBeforeTarget(cutOff batch.CutOff) error {
-	if cutOff.MustReturn {
-		a.Recall()
-		return nil
-	}
-	return a.cancelWaiting(job.Failf(definition.ClassUser, "%v", cutOff.Failed))
-}
-
-func (a *Attempt) cancelWaiting(failure *job.Failure) error {
-	if a.record().EndedByAgent == nil {
+	if r.EndedByAgent == nil {
+		failure := job.Failf(definition.ClassUser, "%v (DependencyNeverSatisfied), so the job was cancelled", errNeverSatisfied)
 		if err := a.save(a.stage(), a.rt.Journal.Put, func(r *record) { r.EndedByAgent = failure }); err != nil {
 			return err
 		}
 	}
 	a.batchJob().Cancel()
 	return nil
-}
-
-// wasHeld reports whether the next attempt of a returned job script needs a hold that its own options lack.
-func (a *Attempt) wasHeld() bool {
-	if slurm := a.record().Slurm; slurm != nil && slurm.Script.HasHold {
-		return false
-	}
-	if followed := a.followedJob(); followed != nil {
-		if wasHeld, isKnown := followed.WasHeld(); isKnown {
-			return wasHeld
-		}
-	}
-	return a.job.Lease.WasHeld
 }

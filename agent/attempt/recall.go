@@ -102,6 +102,9 @@ func (a *Attempt) isRecallable() bool {
 	if a.isRecalled || a.record().Recall != recallNone {
 		return false
 	}
+	if a.job.Lease.ForSlurm != nil && a.stage() != journal.Leased { // what Slurm may have accepted stays there
+		return false
+	}
 	return isBeforeStart(a.stage()) || a.stage() == journal.Adopting
 }
 
@@ -117,10 +120,17 @@ func (a *Attempt) isRecalling() bool {
 
 // continueRecall does the next step of a recall.
 func (a *Attempt) continueRecall(ctx context.Context) error {
-	switch a.record().Recall {
-	case recallNone:
+	state := a.record().Recall
+	if state == recallNone {
 		return a.saveRecall(recallBegun)
-	case recallBegun:
+	}
+	if state == recallBegun || a.recovered {
+		if stays, err := a.staysInSlurm(ctx); stays || err != nil {
+			return err
+		}
+	}
+
+	if state == recallBegun {
 		failpoint.Here("agent-recall-before-block")
 		if !a.blockStart() {
 			return a.saveRecall(recallRefused)
@@ -131,10 +141,30 @@ func (a *Attempt) continueRecall(ctx context.Context) error {
 	return a.cancelAndReturn(ctx)
 }
 
+// staysInSlurm refuses the recall of a job script that a person holds or has cancelled, or for which another job waits.
+func (a *Attempt) staysInSlurm(ctx context.Context) (bool, error) {
+	if a.record().Slurm == nil || a.record().BatchID == "" {
+		return false, nil
+	}
+	now, err := a.batchJob().AskStanding(ctx)
+	if err != nil {
+		return false, err
+	}
+	isCancelledByOther := now.IsGone && a.record().Recall == recallBegun // the agent's own cancel comes later
+	if !now.IsHeld && !now.IsAwaited && !isCancelledByOther {
+		return false, nil
+	}
+	if err := batch.ReleaseStart(a.job.Dir.Meta()); err != nil {
+		return false, err
+	}
+	return true, a.saveRecall(recallRefused)
+}
+
 func (a *Attempt) saveRecall(state recallState) error {
 	return a.save(a.stage(), a.rt.Journal.Put, func(r *record) {
 		r.Recall = state
 		r.MoveReason = cmp.Or(r.MoveReason, a.moveReason)
+		r.ReturnReason = cmp.Or(r.ReturnReason, a.returnReason)
 	})
 }
 
@@ -179,16 +209,13 @@ func (a *Attempt) cancelAndReturn(ctx context.Context) error {
 	}
 	failpoint.Here("agent-recall-before-return")
 	a.mu.Lock()
-	reason := cmp.Or(a.returnReason, "the coordinators asked the site to give the job back before its code started")
+	reason := cmp.Or(a.record().ReturnReason, "the coordinators asked the site to give the job back before its code started")
 	request := siteapi.ReturnRequest{Reason: reason, ArrayRefused: a.isArrayRefused}
-	if a.returnReason == "" && a.followsSameTask() { // as one array, the tasks would wait for each other's turns
-		request = siteapi.ReturnRequest{Reason: "tasks that it waits for with aftercorr run again", ArrayRefused: true}
-	}
 	a.mu.Unlock()
 	if a.record().MoveReason != "" {
 		request = siteapi.ReturnRequest{Reason: a.record().MoveReason, Moved: true}
 	}
-	request.WasHeld = a.wasHeld()
+	request.WasHeld = a.job.Lease.WasHeld
 	_, err := a.rt.Client.Return(ctx, a.Ref(), request)
 	failpoint.Here("agent-recall-after-return") // also if a poll has brought the result first, and has ended ctx
 	if err != nil {

@@ -34,6 +34,8 @@ type record struct {
 	Recall      recallState   `json:"recall,omitempty"`
 	MoveReason  string        `json:"moveReason,omitempty"` // empty: the recall is no move
 
+	ReturnReason string `json:"returnReason,omitempty"` // empty: the coordinators have asked for the recall
+
 	End          *batch.Record   `json:"end,omitempty"`          // nil: the job has not ended, or never ran
 	EndedByAgent *job.Failure    `json:"endedByAgent,omitempty"` // why the agent cancelled the job
 	UploadNode   string          `json:"uploadNode,omitempty"`   // id of the coordinator that receives the outputs

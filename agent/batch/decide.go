@@ -17,7 +17,6 @@ type Verdict struct {
 	Forgotten bool
 	// WaitsForRoom means that the wrapper cannot write its files, because the disk or the quota is full.
 	WaitsForRoom bool
-	CutOff       CutOff
 }
 
 // evidence is everything that is known about a job.
@@ -40,8 +39,6 @@ type evidence struct {
 	waitsAgain    bool // replaces requeued for such a job, until its next start
 	hasMemoryKill bool // see memoryKillFile
 	waitsInVain   bool // as in Status
-	cutOff        CutOff
-	wasHeld       *bool // see Job.WasHeld; nil: the queue has not listed it as waiting
 	earlier       earlierRuns
 
 	withdrawn  bool // see Job.Withdraw

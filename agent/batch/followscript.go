@@ -70,15 +70,32 @@ func (e evidence) endedBySlurm(cause Cause, reason string) Verdict {
 // noteScriptExit stores the file exit of a job script, which a requeued job removes again. The caller holds mu.
 func (j *Job) noteScriptExit(exit *Exit) {
 	isNew := exit != nil && (j.evidence.exit == nil || !exit.End.Equal(j.evidence.exit.End))
-	if isNew && (j.spec.JobScript.Sweep == "" || len(j.tracker.jobs) <= fewJobs) {
-		j.earlyQueries = endQueries
-		wake.Up(j.tracker.queryWanted)
-	} else if isNew {
-		j.tracker.rowQueries = min(j.tracker.rowQueries+1, endQueries)
-		wake.Up(j.tracker.queryWanted)
-	}
 	j.evidence.exit = exit
 	note(&j.exitSince, exit != nil)
+
+	t := j.tracker
+	script := j.spec.JobScript
+	switch {
+	case !isNew, script.Task != "" && t.hasActiveTask(script.Sweep):
+		return
+	case script.Sweep == "" || script.Task != "" || len(t.jobs) <= fewJobs:
+		j.earlyQueries = endQueries
+	default:
+		t.rowQueries = min(t.rowQueries+1, endQueries)
+	}
+	wake.Up(t.queryWanted)
+}
+
+// hasActiveTask reports whether a task of a sweep still waits or runs. Slurm starts the next tasks by itself, so only the
+// end of the whole array is urgent. The caller holds mu.
+func (t *Tracker) hasActiveTask(sweep string) bool {
+	for _, j := range t.jobs {
+		script := j.spec.JobScript
+		if script != nil && script.Sweep == sweep && j.evidence.exit == nil && !j.verdict.Record.Ended && !j.closed {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsFinalEnd reports whether a job script has ended, and the queue must say what follows. The caller holds mu.

@@ -31,16 +31,14 @@ type handOver struct {
 	orders    map[string]siteapi.ArrayOrder // by sweep
 	arrays    map[string]*taskArray         // by name
 	completed map[string]time.Time          // by the ids of jobs: when their scripts have succeeded lately
-	withdrawn map[string]time.Time          // by the ids of Slurm; see withdrawnids.go
 
-	listWanted      time.Time // a query of the queue is needed after this time, also without jobs
-	awaitsFollowers bool      // see cutOffFollowers
+	listWanted time.Time // a query of the queue is needed after this time, also without jobs
 }
 
 func newHandOver() handOver {
 	return handOver{
 		intended: map[string]int{}, ready: map[string][]*submission{}, arrays: map[string]*taskArray{},
-		completed: map[string]time.Time{}, withdrawn: map[string]time.Time{},
+		completed: map[string]time.Time{},
 	}
 }
 

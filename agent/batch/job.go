@@ -55,10 +55,8 @@ type Job struct {
 	cancelAt   time.Time // when the next cancel is due
 	cancelWait retry.Backoff
 
-	isInterrupted  bool      // the caller of Submit has stopped waiting
-	earlyQueries   int       // how many it can still cause; see needsEarlyQuery
-	needsHoldQuery bool      // the cancel waits for a query that shows whether the job is held
-	cutOffAt       time.Time // when evidence.cutOff was set
+	isInterrupted bool // the caller of Submit has stopped waiting
+	earlyQueries  int  // how many it can still cause; see needsEarlyQuery
 
 	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
 	abortedAt    time.Time // when the file abort was first to be written
@@ -364,7 +362,6 @@ func (j *Job) update() (changed bool) {
 	}
 	now.WaitsForRoom = j.waitsForRoom
 	now.WaitsInVain = j.evidence.waitsInVain
-	now.CutOff = j.evidence.cutOff
 	if now.Record.Cause == Unknown && j.waitsForRoom {
 		now.Record.Reason = noRoomReason
 	}
@@ -387,8 +384,7 @@ func (j *Job) update() (changed bool) {
 		}
 	}
 	return now.State != before.State || now.Reason != before.Reason || now.Forgotten != before.Forgotten ||
-		now.WaitsForRoom != before.WaitsForRoom || now.WaitsInVain != before.WaitsInVain ||
-		now.CutOff != before.CutOff || now.Record.Ended
+		now.WaitsForRoom != before.WaitsForRoom || now.WaitsInVain != before.WaitsInVain || now.Record.Ended
 }
 
 // addUsage joins what the wrapper and the accounting have measured. The caller holds mu.

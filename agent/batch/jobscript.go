@@ -20,7 +20,6 @@ type JobScript struct {
 	Task     string `json:"task,omitempty"`  // its number, if the rows are submitted as one array
 
 	Dependency string `json:"ownDependency,omitempty"` // in its own options, so with Slurm's ids
-	HasHold    bool   `json:"hold,omitempty"`          // in its own options, so each submit holds it
 
 	SubmitDir  string   `json:"-"`
 	Header     []string `json:"-"` // lines such as "#SBATCH --ntasks=2"

@@ -43,12 +43,16 @@ func (j *Job) AwaitOtherJobs(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(3*t.cfg.QueryGap, 30*time.Second))
 	defer cancel()
+	return t.awaitSharedQuery(ctx) == nil
+}
 
+// awaitSharedQuery waits for an early query of the queue that has not begun yet.
+func (t *Tracker) awaitSharedQuery(ctx context.Context) error {
 	t.mu.Lock()
 	t.othersWanted = time.Now()
 	asked := t.othersWanted
 	t.mu.Unlock()
-	return t.awaitAnswer(ctx, t.queryWanted, func() bool { return !t.lastQuery.Before(asked) }) == nil
+	return t.awaitAnswer(ctx, t.queryWanted, func() bool { return !t.lastQuery.Before(asked) })
 }
 
 // LeftJobs returns the batch jobs that an ended script has submitted. Only a job script has sessions.

@@ -74,7 +74,6 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		} else {
 			wake.Up(t.recordWanted)
 		}
-		t.cutOffFollowers()
 		t.updateAll()
 
 		if cancels.isDue() { // after the query, which finds the ids of jobs whose submit had no answer
@@ -247,9 +246,6 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	e.waitsAgain = isRequeued && e.isScript
 	if e.isScript && e.status.WaitsInVain && e.started == nil {
 		e.waitsInVain = true
-	}
-	if e.isScript && e.status.State.waits() && !e.cancelSent {
-		e.wasHeld = new(e.status.State == Held && !j.tracker.hasPaused(e.status))
 	}
 	if e.isScript && e.status.State == Stuck { // its owner sees the reason, and can correct the job
 		e.status.State = Queued

@@ -52,10 +52,6 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 		return j.accept(t.system.Submit(ctx, j.spec))
 	}
 
-	if err := j.checkOwnDependency(); err != nil {
-		return err
-	}
-
 	if err := t.writeStarter(j.spec); err != nil {
 		return fmt.Errorf("write the script that starts the sandbox: %w", err)
 	}

@@ -28,9 +28,6 @@ import (
 // orderFile has the siteapi.ArrayOrder that Slurm obeys. So a restarted agent does not undo the owner's own scontrol.
 const orderFile = "order"
 
-// pausedFile exists if the agent has ever held the array.
-const pausedFile = "paused"
-
 // endedArrayGap is the time between two checks whether Slurm has forgotten an array, so that nobody can requeue a task.
 var endedArrayGap = failpoint.Shorten(10 * time.Minute)
 
@@ -53,7 +50,6 @@ type taskArray struct {
 	checkedAt time.Time         // when its tasks were last looked for
 	isUnused  bool              // then none was left, and the queue has not listed the array since
 	alive     map[string]Status // by task: those that the last answer of the queue had as waiting or running
-	wasPaused bool              // see hasPaused
 }
 
 const tasksPrefix = "consort-tasks-"
@@ -79,7 +75,6 @@ func (t *Tracker) loadTaskArrays() {
 		order, _ := os.ReadFile(t.arrayFile(entry.Name(), orderFile))
 		_ = json.Unmarshal(index, a) // after a kill while they were written, the array was never submitted
 		_ = json.Unmarshal(order, &a.obeyed)
-		a.wasPaused = hasFile(t.arrayFile(entry.Name(), ""), pausedFile)
 		t.handed.arrays[entry.Name()] = a
 	}
 }
@@ -135,9 +130,6 @@ func (t *Tracker) writeTasks(name string, a *taskArray, h *handing) error {
 			return err
 		}
 	}
-	if h.order.Paused {
-		t.notePause(name, a)
-	}
 	return t.noteObeyed(name, a, h.order)
 }
 
@@ -157,21 +149,6 @@ func (t *Tracker) noteObeyed(name string, a *taskArray, order siteapi.ArrayOrder
 	a.obeyed = order
 	data, _ := json.Marshal(order) // it has only numbers
 	return os.WriteFile(t.arrayFile(name, orderFile), data, 0o600)
-}
-
-// notePause is called before the agent holds an array.
-func (t *Tracker) notePause(name string, a *taskArray) {
-	t.mu.Lock()
-	a.wasPaused = true
-	t.mu.Unlock()
-	_ = os.WriteFile(t.arrayFile(name, pausedFile), nil, 0o600) // a full disk must not prevent the pause
-}
-
-// hasPaused reports whether a hold of a listed task may be the agent's own. A resume does not change that, because Slurm
-// can turn a hold into one that only an administrator may release. The caller holds mu.
-func (t *Tracker) hasPaused(task Status) bool {
-	a := t.handed.arrays[task.Name]
-	return a != nil && a.wasPaused
 }
 
 func (t *Tracker) forgetTasks(name string) {
@@ -263,9 +240,6 @@ func (t *Tracker) steerArrays(ctx context.Context) time.Duration {
 			pause = min(pause, wait)
 			continue
 		}
-		if s.order.Paused {
-			t.notePause(s.name, s.array)
-		}
 		err := system.Steer(ctx, s.id, s.array.obeyed, s.order)
 		if err == nil {
 			err = t.noteObeyed(s.name, s.array, s.order)
@@ -299,7 +273,7 @@ func (t *Tracker) steerings() (all []steering) {
 func (t *Tracker) idOfArray(a *taskArray) string {
 	for _, m := range a.Members {
 		j := t.jobs[m.Name]
-		if j == nil || j.ref.ID == "" || j.verdict.Record.Ended {
+		if j == nil || j.ref.ID == "" || j.verdict.Record.Ended || j.evidence.cancelled {
 			continue
 		}
 		if j.evidence.status.State != "" || !j.acceptedAt.IsZero() && j.isNew() {

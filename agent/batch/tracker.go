@@ -111,7 +111,7 @@ type Tracker struct {
 	measured      time.Time     // when the use of a job was last asked for, with IsGapStrict
 
 	rowQueries   int       // how many early queries the ends of rows can still cause
-	othersWanted time.Time // see AwaitOtherJobs
+	othersWanted time.Time // see awaitSharedQuery
 
 	idle       idleState
 	idleWanted chan struct{} // a value makes watchIdle check whether a query is due
@@ -171,7 +171,6 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 	}
 	if cfg.HasJobScripts {
 		t.loadTaskArrays()
-		t.loadWithdrawn()
 	}
 	if direct { // it answers at once, and the first poll must not say that it has not answered yet
 		_ = t.QueryCapacity(context.Background())

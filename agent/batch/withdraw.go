@@ -1,6 +1,9 @@
 package batch
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 const (
 	// earlyGap is the shortest time between two queries of the queue for cancelled jobs.
@@ -10,8 +13,7 @@ const (
 )
 
 // Withdraw is Cancel for a job whose start BlockStart has prevented. Another site may be waiting for the job, so its
-// end is confirmed without waiting for the next regular query of the queue. For a job script, a query also comes
-// before the cancel, for WasHeld.
+// end is confirmed without waiting for the next regular query of the queue.
 func (j *Job) Withdraw() {
 	t := j.tracker
 	t.mu.Lock()
@@ -27,7 +29,6 @@ func (j *Job) Withdraw() {
 
 	t.mu.Lock()
 	j.evidence.withdrawn = true
-	j.needsHoldQuery = j.evidence.isScript
 	j.evidence.neverLeft = isOnlyHere && !isTaken
 	j.earlyQueries = maxEarlyQueries
 	j.update()
@@ -35,12 +36,25 @@ func (j *Job) Withdraw() {
 	j.Cancel()
 }
 
-// WasHeld reports whether a person held a withdrawn job script. isKnown is false if the queue never listed it as waiting.
-func (j *Job) WasHeld() (wasHeld, isKnown bool) {
+// Standing says what a person has done with a job script in Slurm, which a withdrawal would undo.
+type Standing struct {
+	IsGone    bool // it does not wait any more, for example after scancel
+	IsHeld    bool
+	IsAwaited bool // another job waits for it, and would take the cancel for its end
+}
+
+// AskStanding asks the queue about a job script.
+func (j *Job) AskStanding(ctx context.Context) (Standing, error) {
+	if err := j.tracker.awaitSharedQuery(ctx); err != nil {
+		return Standing{}, err
+	}
 	j.tracker.mu.Lock()
 	defer j.tracker.mu.Unlock()
-	held := j.evidence.wasHeld
-	return held != nil && *held, held != nil
+	s := j.evidence.status
+	if !s.State.waits() {
+		return Standing{IsGone: true}, nil
+	}
+	return Standing{IsHeld: s.State == Held, IsAwaited: s.IsAwaited && !j.evidence.waitsInVain}, nil
 }
 
 // noteInterruption notes that the caller of Submit has stopped waiting.
@@ -56,15 +70,11 @@ func (j *Job) needsEarlyQuery() bool {
 	e := &j.evidence
 	isInDoubt := e.cancelled && !e.cancelSent && j.ref.ID != "" && len(j.live) == 0 && !j.isPacked()
 	isAwaited := isInDoubt || e.withdrawn || j.awaitsFinalEnd()
-	return j.earlyQueries > 0 && isAwaited && !j.verdict.Record.Ended && !j.submitting && !j.needsCancel() &&
-		!j.awaitsFollowers()
+	return j.earlyQueries > 0 && isAwaited && !j.verdict.Record.Ended && !j.submitting && !j.needsCancel()
 }
 
 // needsCancel reports whether the next cancel command is to include the job. The caller holds mu.
 func (j *Job) needsCancel() bool {
-	if j.needsHoldQuery || j.awaitsFollowers() {
-		return false
-	}
 	return j.evidence.mustEnd() && !j.verdict.Record.Ended && len(j.live) > 0 && !time.Now().Before(j.cancelAt)
 }
 
@@ -73,14 +83,10 @@ func (t *Tracker) claimEarlyQuery() (isNeeded bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, j := range t.jobs {
-		if !j.needsEarlyQuery() {
-			continue
-		}
-		if !j.needsHoldQuery {
+		if j.needsEarlyQuery() {
 			j.earlyQueries--
+			isNeeded = true
 		}
-		j.needsHoldQuery = false
-		isNeeded = true
 	}
 	return isNeeded
 }
@@ -92,9 +98,6 @@ func (t *Tracker) nextForCancels(pause time.Duration, cancels, early pacer) time
 	}
 	if len(t.all((*Job).needsEarlyQuery)) > 0 {
 		pause = min(pause, time.Until(early.next))
-	}
-	if len(t.all((*Job).awaitsFollowers)) > 0 {
-		pause = min(pause, cancelGap)
 	}
 	return max(pause, time.Millisecond)
 }

@@ -24,12 +24,12 @@ func (s *Service) recalledJobs(
 			sweeps[a.Sweep] = true
 		}
 	}
-	recalled, err := s.outdatedDependents(open)
-	if len(sweeps) == 0 || err != nil {
-		return recalled, err
+	if len(sweeps) == 0 {
+		return nil, nil
 	}
 
-	err = s.cfg.State.View(func(v *state.View) error {
+	recalled := map[string]bool{}
+	err := s.cfg.State.View(func(v *state.View) error {
 		for id := range sweeps {
 			surplus, err := v.SurplusAtSites(id)
 			if err != nil {

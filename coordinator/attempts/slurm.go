@@ -2,9 +2,7 @@ package attempts
 
 import (
 	"errors"
-	"slices"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
@@ -42,10 +40,12 @@ func (s *Service) arrayOrders(
 		return nil, nil
 	}
 	waiting := map[string]uint32{} // by sweep: how many of its queued rows the site knows
+	isCancelling := false
 	for _, a := range open {
 		if _, isListed := listed[siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}]; isListed && a.Sweep != "" {
 			waiting[a.Sweep]++
 		}
+		isCancelling = isCancelling || a.Cancelling
 	}
 
 	orders := map[string]siteapi.ArrayOrder{}
@@ -59,8 +59,10 @@ func (s *Service) arrayOrders(
 				continue
 			}
 			hasAll := sweep.WithoutJob() == 0 && waiting[id] == sweep.Counts.GetQueued()
+			// An abort ends a pause, but must not release the aborted tasks.
+			isPaused := sweep.Paused || isCancelling && r.Arrays[id] != nil && r.Arrays[id].Paused
 			orders[id] = siteapi.ArrayOrder{
-				IsWhole: hasAll || !sweep.SlurmArray, Paused: sweep.Paused, Parallel: int(sweep.Parallel),
+				IsWhole: hasAll || !sweep.SlurmArray, Paused: isPaused, Parallel: int(sweep.Parallel),
 			}
 		}
 		return nil
@@ -74,35 +76,4 @@ func hasNewOrders(answer *siteapi.PollResponse, r *siteapi.PollRequest) bool {
 		}
 	}
 	return false
-}
-
-// outdatedDependents returns the waiting jobs that Slurm might start too early: those that depend on an array that is no
-// longer the one in Slurm, and all that depend on these jobs in turn.
-func (s *Service) outdatedDependents(open []state.OpenAttempt) (map[string]bool, error) {
-	open = slices.DeleteFunc(slices.Clone(open), func(a state.OpenAttempt) bool { return a.LeftToSlurm == nil })
-	outdated := map[string]bool{} // also has the sweeps of these jobs
-	if len(open) == 0 {
-		return outdated, nil
-	}
-
-	err := s.cfg.State.View(func(v *state.View) error {
-		arrays := map[string]*state.Sweep{}
-		isOutdated := func(d *command.Dependency) bool {
-			if _, isRead := arrays[d.Array]; !isRead && d.Array != "" {
-				arrays[d.Array], _ = v.Sweep(d.Array)
-			}
-			array := arrays[d.Array] // if it is deleted, Slurm knows best how its tasks have ended
-			return outdated[d.Source] || array.IsVisible() && array.ArrayChanges != d.ArrayChanges
-		}
-		for hasGrown := true; hasGrown; {
-			hasGrown = false
-			for _, a := range open {
-				if !outdated[a.Job] && slices.ContainsFunc(a.LeftToSlurm.Targets(), isOutdated) {
-					outdated[a.Job], outdated[a.Sweep], hasGrown = true, true, true
-				}
-			}
-		}
-		return nil
-	})
-	return outdated, err
 }

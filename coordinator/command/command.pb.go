@@ -5054,7 +5054,7 @@ type Dependency struct {
 	Name     string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                // of the sweep
 	RowIndex *uint32                `protobuf:"varint,4,opt,name=row_index,json=rowIndex,proto3,oneof" json:"row_index,omitempty"` // only this row of the sweep counts
 	Row      string                 `protobuf:"bytes,5,opt,name=row,proto3" json:"row,omitempty"`                                  // its name, if the user has given it
-	// These are for a dependency that is left to Slurm, on a sweep or on one of its rows.
+	// Nothing sets or reads these, but stored dependencies have them.
 	Array         string `protobuf:"bytes,900,opt,name=array,proto3" json:"array,omitempty"`                                    // the id of the sweep
 	ArrayChanges  uint64 `protobuf:"varint,901,opt,name=array_changes,json=arrayChanges,proto3" json:"array_changes,omitempty"` // as in its record, when Slurm got the dependency
 	unknownFields protoimpl.UnknownFields
@@ -5358,7 +5358,8 @@ type AbortJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"` // when not 0: only while this attempt is current (used for run limits)
+	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                   // when not 0: only while this attempt is current (used for run limits)
+	LeavesChain   bool                   `protobuf:"varint,1190,opt,name=leaves_chain,json=leavesChain,proto3" json:"leaves_chain,omitempty"` // if it has failed because of another job, no retry of that one renews it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5412,6 +5413,13 @@ func (x *AbortJob) GetEpoch() uint64 {
 		return x.Epoch
 	}
 	return 0
+}
+
+func (x *AbortJob) GetLeavesChain() bool {
+	if x != nil {
+		return x.LeavesChain
+	}
+	return false
 }
 
 // DeleteJobs hides jobs at once and queues their purge.
@@ -11221,6 +11229,7 @@ type ChangeSweep struct {
 	Limits        *SweepLimits           `protobuf:"bytes,660,opt,name=limits,proto3" json:"limits,omitempty"`
 	Paused        *bool                  `protobuf:"varint,661,opt,name=paused,proto3,oneof" json:"paused,omitempty"`                            // false also ends a stop after failures
 	NoSlurmArray  string                 `protobuf:"bytes,900,opt,name=no_slurm_array,json=noSlurmArray,proto3" json:"no_slurm_array,omitempty"` // why it is no Slurm array any more
+	LeavesChain   bool                   `protobuf:"varint,1190,opt,name=leaves_chain,json=leavesChain,proto3" json:"leaves_chain,omitempty"`    // abort also if it has ended, so that no retry of a source renews its rows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11323,6 +11332,13 @@ func (x *ChangeSweep) GetNoSlurmArray() string {
 		return x.NoSlurmArray
 	}
 	return ""
+}
+
+func (x *ChangeSweep) GetLeavesChain() bool {
+	if x != nil {
+		return x.LeavesChain
+	}
+	return false
 }
 
 // SweepLimits changes the limits that it has. 0 is no limit.
@@ -13464,11 +13480,12 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\f_more_memory\"9\n" +
 	"\x06RunJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
-	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportals\"H\n" +
+	"\aportals\x18\xd8\x04 \x03(\tB\x04\x80\xb5\x18\fR\aportals\"r\n" +
 	"\bAbortJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x1e\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12(\n" +
+	"\fleaves_chain\x18\xa6\t \x01(\bB\x04\x80\xb5\x18\x0fR\vleavesChain\"\x1e\n" +
 	"\n" +
 	"DeleteJobs\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\"U\n" +
@@ -14008,7 +14025,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vslurm_array\x18\x84\a \x01(\bB\x04\x80\xb5\x18\x0eR\n" +
 	"slurmArrayB\x11\n" +
 	"\x0f_destruction_usB\v\n" +
-	"\t_revision\"\xa2\x03\n" +
+	"\t_revision\"\xcc\x03\n" +
 	"\vChangeSweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05abort\x18\x02 \x01(\bR\x05abort\x12\x16\n" +
@@ -14019,7 +14036,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\texpire_us\x18\a \x01(\x03R\bexpireUs\x12>\n" +
 	"\x06limits\x18\x94\x05 \x01(\v2\x1f.consort.command.v1.SweepLimitsB\x04\x80\xb5\x18\fR\x06limits\x12\"\n" +
 	"\x06paused\x18\x95\x05 \x01(\bB\x04\x80\xb5\x18\fH\x02R\x06paused\x88\x01\x01\x12+\n" +
-	"\x0eno_slurm_array\x18\x84\a \x01(\tB\x04\x80\xb5\x18\x0eR\fnoSlurmArrayB\x11\n" +
+	"\x0eno_slurm_array\x18\x84\a \x01(\tB\x04\x80\xb5\x18\x0eR\fnoSlurmArray\x12(\n" +
+	"\fleaves_chain\x18\xa6\t \x01(\bB\x04\x80\xb5\x18\x0fR\vleavesChainB\x11\n" +
 	"\x0f_destruction_usB\n" +
 	"\n" +
 	"\b_problemB\t\n" +

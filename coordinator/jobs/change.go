@@ -35,6 +35,9 @@ func (s *Service) Run(ctx context.Context, p auth.Principal, list, id string) er
 		if err := checkComplete(j); err != nil {
 			return err
 		}
+		if err := s.checkSlurmOptions(ctx, s.cfg.Guard.ActingFor(j.Owner), j.Job, j.Spec); err != nil {
+			return err
+		}
 	}
 	_, err = command.Do(ctx, s.cfg.Log, p.Command(&command.RunJob{Id: id, Portals: s.PortalsOf(p)}))
 	return err
@@ -77,13 +80,33 @@ func givenValues(parameters []*command.Parameter) map[string][]string {
 	return given
 }
 
-// Abort ends a job. If the job has ended, nothing changes and there is no error.
+// Abort ends a job. If the job has ended, there is no error. A job that has failed because of another one is then no
+// longer submitted again when that one is retried. If it has been, its new job is aborted.
 func (s *Service) Abort(ctx context.Context, p auth.Principal, list, id string) error {
 	if err := s.mayChange(ctx, p, list, id); err != nil {
 		return err
 	}
-	_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.AbortJob{Id: id, Reason: "aborted by its user"}))
-	return err
+	body := &command.AbortJob{Id: id, Reason: "aborted by its user"}
+	result, err := command.Do(ctx, s.cfg.Log, p.Command(body))
+	if err != nil || uws.Phase(result.Phase) != uws.Error {
+		return err
+	}
+
+	j, err := s.Head(ctx, p, list, id)
+	if err == nil && j.AwaitsRetry() {
+		body.LeavesChain = true
+		if _, err := command.Do(ctx, s.cfg.Log, p.Command(body)); err != nil {
+			return err
+		}
+		j, err = s.Head(ctx, p, list, id) // a retry may have come first
+	}
+	if err != nil || j.FailedBy == "" || j.ReplacedBy == "" {
+		return err
+	}
+	if err := s.Abort(ctx, p, list, j.ReplacedBy); !errors.Is(err, command.ErrNotFound) {
+		return err
+	}
+	return nil
 }
 
 // Delete hides a job at once. Its files are deleted later.

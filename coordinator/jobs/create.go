@@ -147,6 +147,13 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	if made == nil && err == nil {
 		err = s.admit(p, r, body)
 	}
+	if made == nil && err == nil && r.Run {
+		planned := &state.Job{
+			Owner: body.Owner, Definition: body.Definition, DefinitionVersion: body.Version, Priority: body.Priority,
+			ReuseLater: body.ReuseLater,
+		}
+		err = s.checkSlurmOptions(ctx, p, planned, &state.Spec{Inputs: body.Inputs, After: body.After})
+	}
 	if made == nil && err == nil {
 		made, err = s.propose(ctx, p, r.Key, hash, body)
 	}

@@ -95,6 +95,7 @@ type Service struct {
 	private privateCache
 	shared  sharedReads
 	runs    runStats
+	arrays  slurmArrays
 
 	checkedFiles checkedFiles
 	projects     *projectfiles.Service

@@ -83,8 +83,11 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 		return s.readRenewal(v, f)
 	}
 
-	if f.outlook, err = s.outlookOf(v, f, f.spec.Inputs); err != nil || !f.outlook.pending {
+	if f.outlook, err = s.outlookOf(v, f, f.spec.Inputs); err != nil {
 		return err
+	}
+	if !f.outlook.pending {
+		return checkGivenUp(v, f)
 	}
 	if err := s.leaveToSlurm(v, f); err != nil || !f.outlook.pending {
 		return err

@@ -88,6 +88,21 @@ func (t *tx) isAwaited(j *Job) bool {
 	return hasWaiters(j.Id) || j.Sweep != "" && j.ReplacedBy == "" && hasWaiters(j.Sweep)
 }
 
+// leaveChain keeps a job that AwaitsRetry from getting a new job. Its phase is final, but its row counts as aborted.
+func (t *tx) leaveChain(j *Job) *Job {
+	after := proto.CloneOf(j)
+	after.Awaits = nil
+	t.saveJob(j, after)
+
+	s, r := t.sweep(j.Sweep), t.row(j.Sweep, j.RowIndex)
+	if s.IsVisible() && r.Job == j.Id {
+		r.Phase = string(uws.Aborted)
+		t.saveRow(s, r)
+		t.saveSweep(s)
+	}
+	return after
+}
+
 // waitingJob returns a job that waits for its inputs.
 func (t *tx) waitingJob(id string) (*Job, *command.Result) {
 	j := t.job(id)

@@ -462,6 +462,8 @@ func (t *tx) abortJob(c *command.AbortJob) *command.Result {
 	switch {
 	case j == nil || j.Deleted:
 		return refuseNoJob(c.Id)
+	case c.LeavesChain && j.AwaitsRetry():
+		return jobResult(t.leaveChain(j))
 	case isFinal(j):
 		return jobResult(j)
 	case c.Epoch != 0 && (c.Epoch != j.Epoch || !j.AttemptOpen):

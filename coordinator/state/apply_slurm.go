@@ -13,7 +13,8 @@ import (
 //     sweep's pause and its limit on parallel rows.
 //   - Job.LeftToSlurm has the dependencies for which Slurm waits in place of the coordinators.
 //
-// If Slurm cannot do one of these things, the site returns the lease, and the job waits here like any other.
+// If Slurm refuses one of these things, the site returns the lease, and the job waits here like any other. The site also
+// returns a job that Slurm has given up because of a dependency, so that a retry can continue its chain.
 
 // leaveSlurm makes the rows of a sweep wait here from now on. The caller saves the sweep.
 func (s *Sweep) leaveSlurm(why string) {
@@ -24,7 +25,7 @@ func (s *Sweep) leaveSlurm(why string) {
 	}
 }
 
-// outdateArray is called when rows get new jobs. Slurm would then let a dependent job start before these jobs have ended.
+// outdateArray is called when the array in Slurm ceases to stand for all rows, for example because rows get new jobs.
 func (s *Sweep) outdateArray() {
 	if s.SlurmArray {
 		s.ArrayChanges++

@@ -305,7 +305,7 @@ func (t *tx) changeSweep(c *command.ChangeSweep) *command.Result {
 		s.leaveSlurm(c.NoSlurmArray)
 	}
 	s.limit(c.Limits)
-	if c.Abort && !s.HasEnded() {
+	if c.Abort && (c.LeavesChain || !s.HasEnded()) {
 		s.Aborting, s.Paused, s.NewFailures = true, false, 0
 		s.restartPass()
 		s.unsettle()

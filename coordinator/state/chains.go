@@ -54,6 +54,9 @@ func (j *Job) FollowsSources() bool {
 	return len(j.Awaits) > 0 && isListed(j) && phase(j) != uws.Pending && !j.Waiting && j.ReplacedBy == "" && !isGivenUp
 }
 
+// AwaitsRetry reports whether a job has failed only because of a source, and has no new job yet.
+func (j *Job) AwaitsRetry() bool { return j.FailedBy != "" && j.ReplacedBy == "" && isListed(j) }
+
 // awaitedSources returns the sources of inputs and dependencies, each once.
 func awaitedSources(inputs []*command.Input, after *command.After) (sources []string) {
 	for _, d := range after.Targets() {

@@ -9,7 +9,6 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state/scan"
 	"consort/shared/uws"
 )
@@ -45,8 +44,6 @@ type OpenAttempt struct {
 	Cancelling      bool   // the job has ended; the attempt waits to be closed
 	Waiting         bool   // the site has not reported yet that the code runs
 	RunLimitSeconds int64  // 0: unlimited
-
-	LeftToSlurm *command.After // of its job, while Waiting; must not be changed
 }
 
 // jobIndex indexes the jobs that have not ended, in memory. It is built when a database is opened.
@@ -221,7 +218,6 @@ func (x *jobIndex) setOpenAttempt(j *Job) {
 		Waiting: phase(j) == uws.Queued, RunLimitSeconds: j.RunLimitSeconds}
 	if atSite[j.Id].Waiting {
 		atSite[j.Id].Sweep = j.Sweep
-		atSite[j.Id].LeftToSlurm = j.LeftToSlurm
 	}
 }
 

@@ -59,10 +59,6 @@ func TestReturnedJobWaitsAgain(t *testing.T) {
 
 	w.ok(&command.ResolveJob{Id: second.Id, ReadVersion: w.phase(second.Id, "QUEUED").Version, ReadUs: 1, LeftToSlurm: second.After})
 	w.ok(grant(2, 1))
-	w.reopen()
-	if open := w.s.OpenAttempts(""); len(open) != 1 || open[0].LeftToSlurm == nil {
-		t.Errorf("after a restart, the open attempts are %v, want one with its dependency", open)
-	}
 	w.ok(&command.ReturnLease{Job: second.Id, Epoch: 1, Site: w.phase(second.Id, "QUEUED").Site})
 	if j := w.phase(second.Id, "QUEUED"); !j.Waiting || j.LeftToSlurm != nil || len(j.Awaits) != 1 {
 		t.Errorf("the returned job is %v, want it to wait for the first job", j)

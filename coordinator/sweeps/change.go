@@ -18,6 +18,7 @@ import (
 	"consort/shared/meter"
 	"consort/shared/setting"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 // Retry gives new jobs to the rows that did not complete, with other values if the request has some.
@@ -109,6 +110,9 @@ func (s *Service) retry(
 		}
 	}
 	if err := n.checkInPlace(); err != nil {
+		return nil, err
+	}
+	if err := s.checkSlurmJobs(ctx, n, false); err != nil {
 		return nil, err
 	}
 	doubts, err := s.checkRetry(ctx, n, r.AllowRetracted)
@@ -263,9 +267,36 @@ func readChanges(
 	return changes, r.err()
 }
 
-// Abort aborts all jobs of a sweep that have not ended. Rows without a job get none.
+// Abort aborts all jobs of a sweep that have not ended. Rows without a job get none, and neither do rows that have failed
+// because of other jobs when these are retried.
 func (s *Service) Abort(ctx context.Context, p auth.Principal, name string) error {
-	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Abort: true})
+	if err := s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Abort: true}); err != nil {
+		return err
+	}
+	record, err := s.find(ctx, p, name, auth.ChangeJob)
+	if err != nil || record.Aborting {
+		return err
+	}
+	if awaits, err := s.awaitsRetry(record); !awaits || err != nil {
+		return err
+	}
+	return s.change(ctx, p, record.Id, auth.ChangeJob, &command.ChangeSweep{Abort: true, LeavesChain: true})
+}
+
+// awaitsRetry reports whether a row of a sweep has failed only because of another job.
+func (s *Service) awaitsRetry(record *state.Sweep) (awaits bool, err error) {
+	err = s.cfg.State.View(func(v *state.View) error {
+		rows, err := v.SweepRows(record.Id)
+		awaits = slices.ContainsFunc(rows, func(row *state.SweepRow) bool {
+			if row.Phase != string(uws.Error) {
+				return false
+			}
+			j, err := v.Job(row.Job)
+			return err == nil && j.AwaitsRetry()
+		})
+		return err
+	})
+	return awaits, err
 }
 
 // Delete deletes a sweep and all its jobs. The sweep is gone at once; its jobs follow within seconds.

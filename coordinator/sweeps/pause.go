@@ -24,6 +24,13 @@ func (s *Service) Resume(ctx context.Context, p auth.Principal, name string, lim
 	if err := checkLimits(limits); err != nil {
 		return err
 	}
+	record, err := s.find(ctx, p, name, auth.ChangeJob)
+	if err != nil {
+		return err
+	}
+	if err := s.checkNewLimits(record, limits); err != nil {
+		return err
+	}
 	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Paused: new(false), Limits: limitsOf(limits)})
 }
 
@@ -31,6 +38,9 @@ func (s *Service) Resume(ctx context.Context, p auth.Principal, name string, lim
 func (s *Service) changeLimits(ctx context.Context, p auth.Principal, r *state.Sweep, limits userapi.SweepLimits) error {
 	if limitsOf(limits) == nil {
 		return nil
+	}
+	if err := s.checkNewLimits(r, limits); err != nil {
+		return err
 	}
 	return s.change(ctx, p, r.Id, auth.ChangeJob, &command.ChangeSweep{Limits: limitsOf(limits)})
 }

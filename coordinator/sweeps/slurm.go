@@ -18,6 +18,7 @@ import (
 
 const (
 	singleTasksNote = "tasks are submitted as Slurm jobs of their own: "
+	noJobArray      = "it is no job array"
 	overJobLimit    = "the array has more tasks than your limit of jobs allows"
 )
 
@@ -26,7 +27,7 @@ func (s *Service) chooseArray(p auth.Principal, n *saving, r *userapi.SubmitSwee
 	why := ""
 	switch {
 	case !n.published.Definition.IsArray():
-		why = "it is no job array"
+		why = noJobArray
 	case n.old == nil:
 		why = s.whyNoArray(p, n)
 		n.isSlurmArray = why == ""
@@ -40,6 +41,30 @@ func (s *Service) chooseArray(p auth.Principal, n *saving, r *userapi.SubmitSwee
 		return fmt.Errorf("%w: the sweep %s cannot be one array in Slurm, because %s", command.ErrInvalid, n.name, why)
 	}
 	return nil
+}
+
+// checkSlurm refuses a submit that Slurm could not obey as sbatch would. It follows chooseArray.
+func (s *Service) checkSlurm(
+	ctx context.Context, p auth.Principal, n *saving, r *userapi.SubmitSweep, change *userapi.SweepChange,
+) error {
+	if n.old != nil {
+		return s.checkSlurmJobs(ctx, n, r.Replace && !r.OnlyFailed)
+	}
+	if !n.published.Definition.IsLeftToSlurm() {
+		return nil
+	}
+
+	first, err := n.plan.request(&n.plan.Rows[0])
+	if err != nil {
+		return err
+	}
+	first.Row = n.plan.Rows[0].Name
+	first.UploadsByHash = true
+	noArray := ""
+	if !n.isSlurmArray {
+		noArray = cmp.Or(change.NoSlurmArray, noJobArray)
+	}
+	return s.cfg.Jobs.CheckNewArray(ctx, p, n.published, first, noArray)
 }
 
 func (s *Service) whyNoArray(p auth.Principal, n *saving) string {

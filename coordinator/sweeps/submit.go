@@ -159,6 +159,11 @@ func (s *Service) submit(
 	if err := s.chooseArray(p, n, r, change); err != nil {
 		return nil, err
 	}
+	if repeats == nil { // nobody could be told about a request of the leader
+		if err := s.checkSlurm(ctx, p, n, r, change); err != nil {
+			return nil, err
+		}
+	}
 	if repeats != nil && m.next.Split != nil {
 		m.next.Split.Notes, n.revision = change.Notes, &repeats.Record.Revision
 	}

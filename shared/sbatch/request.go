@@ -45,17 +45,34 @@ func ShareName(names, others []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(others, name) })
 }
 
-// Singleton reports whether the job waits for the earlier jobs of its name. isOptional means that another condition can
-// start the job earlier, as in "singleton?afterok:1".
-func (r Request) Singleton() (isSingleton, isOptional bool) {
-	isSeparator := func(c rune) bool { return c == ',' || c == '?' }
-	for _, options := range r.components() {
-		dependency := strings.ToLower(lastValue(options, "dependency"))
-		if slices.Contains(strings.FieldsFunc(dependency, isSeparator), "singleton") {
-			return true, strings.Contains(dependency, "?")
+// IsSingleton reports whether the job waits for the earlier jobs of its name.
+func (r Request) IsSingleton() bool {
+	return slices.ContainsFunc(r.conditions(), func(c Condition) bool { return c.Kind == "singleton" })
+}
+
+// QueueOption returns an option that keeps its meaning only if the job enters Slurm's queue at once, or "". Before that,
+// nobody could release a hold, later jobs would overtake a singleton, and Slurm could forget how a job has ended.
+func (r Request) QueueOption() string {
+	isHold := func(o Option) bool { return o.Name == "hold" }
+	if slices.ContainsFunc(slices.Concat(r.components()...), isHold) {
+		return "--hold"
+	}
+	for _, c := range r.conditions() {
+		if c.Kind != "afterany" {
+			return "--dependency=" + c.String()
 		}
 	}
-	return false, false
+	return ""
+}
+
+// HasDependency reports whether the options have a dependency for Slurm.
+func (r Request) HasDependency() bool { return r.conditions() != nil }
+
+func (r Request) conditions() (all []Condition) {
+	for _, options := range r.components() {
+		all = append(all, Conditions(lastValue(options, "dependency"))...)
+	}
+	return all
 }
 
 // components returns the options for each component of a heterogeneous job. Any other job has one component.

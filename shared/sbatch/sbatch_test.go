@@ -78,19 +78,22 @@ func TestJobNames(t *testing.T) {
 	}
 }
 
-func TestSingleton(t *testing.T) {
+func TestOptionsOfQueue(t *testing.T) {
+	const singleton, none = "true --dependency=singleton", "false "
 	for _, c := range []struct{ script, arguments, want string }{
-		{"#SBATCH -d afterok:1,SINGLETON", "", "true false"},
-		{"#SBATCH -d singleton?afterok:1", "", "true true"},
-		{"#SBATCH -d singleton", "-d afterok:1", "false false"},
-		{"#SBATCH -d singleton\n#SBATCH hetjob\n#SBATCH -d afterany:1", "", "true false"},
-		{"#SBATCH -n 1\n#SBATCH hetjob\n#SBATCH -d singleton", "-d afterany:1", "false false"},
-		{"", "-n1 : -d singleton", "true false"},
-		{"#PBS -W depend=singleton", "", "true false"},
-		{"#PBS -W depend=singleton", "--ignore-pbs", "false false"},
+		{"#SBATCH -d afterany:1,SINGLETON", "", singleton},
+		{"#SBATCH -d singleton?afterok:1", "", singleton},
+		{"#SBATCH -d singleton", "-d afterok:1", "false --dependency=afterok:1"},
+		{"#SBATCH -d singleton\n#SBATCH hetjob\n#SBATCH -d afterany:1", "", singleton},
+		{"#SBATCH -n 1\n#SBATCH hetjob\n#SBATCH -d singleton", "-d afterany:1", none},
+		{"", "-n1 : -d singleton", singleton},
+		{"#PBS -W depend=singleton", "", singleton},
+		{"#PBS -W depend=singleton", "--ignore-pbs", none},
+		{"#SBATCH -H", "", "false --hold"},
 	} {
-		if got := fmt.Sprint(newRequest(c.script, "", c.arguments).Singleton()); got != c.want {
-			t.Errorf("%+v gives %s, want %s", c, got, c.want)
+		r := newRequest(c.script, "", c.arguments)
+		if got := fmt.Sprint(r.IsSingleton(), " ", r.QueueOption()); got != c.want {
+			t.Errorf("%+v gives %q, want %q", c, got, c.want)
 		}
 	}
 }

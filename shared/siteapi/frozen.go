@@ -63,6 +63,8 @@ const (
 	ByOperator = "an operator"
 	// DoctorReport begins a saved report of "consort-agent doctor", which overwrites no other file.
 	DoctorReport = "Report of consort-agent "
+	// NeverSatisfied is the reason of a returned job that Slurm has given up because of a dependency.
+	NeverSatisfied = "Slurm says that a dependency can never be satisfied"
 	// WithdrawnByImport is the stored reason which shows that "consort opus import" has withdrawn a version.
 	WithdrawnByImport = "an earlier version in OPUS"
 )

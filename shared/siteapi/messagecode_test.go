@@ -41,6 +41,8 @@ func TestFrozenTexts(t *testing.T) {
 		"Report of consort-agent ":   DoctorReport,
 		"an earlier version in OPUS": WithdrawnByImport,
 
+		"Slurm says that a dependency can never be satisfied": NeverSatisfied,
+
 		"programs of strangers in a sandbox without a network": FeatureIsolation,
 
 		"scripts that use what is at X":  FeatureSite("X"),

@@ -2,7 +2,6 @@ package slurm
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -18,18 +17,9 @@ import (
 // Without a record of a job, Slurm takes a dependency on it as satisfied, or refuses the dependency. This file covers the
 // two cases in which the agent would cause that: a late submit, and the cancel of a waiting task.
 
-// standing is what the agent knows of a condition that has not failed.
-type standing int
-
-const (
-	leftToSlurm standing = iota
-	satisfied            // by a job that Slurm has forgotten
-	unknown              // also to the accounting
-)
-
 // checkForgotten judges the script's own conditions on jobs that Slurm has forgotten since "consort sbatch". It returns
-// the dependency that remains for Slurm, and a warning if not even the accounting knows a job.
-func (s *System) checkForgotten(ctx context.Context, script *batch.JobScript) (remaining, warning string, _ error) {
+// the dependency that remains for Slurm.
+func (s *System) checkForgotten(ctx context.Context, script *batch.JobScript) (remaining string, _ error) {
 	text := OwnDependency(script)
 	separator := ","
 	if strings.Contains(text, "?") {
@@ -37,95 +27,106 @@ func (s *System) checkForgotten(ctx context.Context, script *batch.JobScript) (r
 	}
 
 	all := sbatch.Conditions(text)
-	var open, ignored []string
+	isKnown, err := s.knownJobs(ctx, all)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", batch.ErrBusy, err)
+	}
+
+	var open []string
 	var failure error
 	for _, c := range all {
-		now, err := s.checkCondition(ctx, c, script)
-		switch {
-		case errors.Is(err, batch.ErrBusy):
-			return "", "", err
-		case err != nil:
-			failure = err
-		case now == satisfied && separator == "?":
-			return "", "", nil
-		case now == unknown:
-			ignored = append(ignored, c.String())
+		if !needsOutcome(c) || isKnown[c.ID] {
 			open = append(open, c.String())
-		case now == leftToSlurm:
-			open = append(open, c.String())
+			continue
+		}
+		never := s.judge(ctx, c, script)
+		if never == nil && separator == "?" {
+			return "", nil
+		}
+		if never != nil {
+			failure = never
 		}
 	}
 
 	if failure != nil && (separator == "," || open == nil) {
-		return "", "", program.Reject(failure)
-	}
-	if ignored != nil {
-		warning = "neither Slurm nor its accounting knows how a job has ended, so Slurm ignores the dependency " +
-			strings.Join(ignored, ",")
+		return "", program.Reject(failure)
 	}
 	if len(open) == len(all) {
-		return text, warning, nil
+		return text, nil
 	}
-	return strings.Join(open, separator), warning, nil
+	return strings.Join(open, separator), nil
 }
 
-// checkCondition returns an error if a condition has failed, and Slurm no longer knows that.
-func (s *System) checkCondition(ctx context.Context, c sbatch.Condition, script *batch.JobScript) (standing, error) {
-	needsOutcome := []string{setting.AfterOK, setting.AfterNotOK, setting.AfterSameRow}
-	if !slices.Contains(needsOutcome, c.Kind) {
-		return leftToSlurm, nil
+// needsOutcome is false for the conditions that a forgotten job satisfies, however it has ended.
+func needsOutcome(c sbatch.Condition) bool { return c.ID != "" && c.Kind != setting.AfterAny }
+
+// knownJobs returns the ids of the jobs, tasks and arrays that Slurm lists, of those that conditions need.
+func (s *System) knownJobs(ctx context.Context, conditions []sbatch.Condition) (map[string]bool, error) {
+	var asked []batch.Ref
+	for _, c := range conditions {
+		if needsOutcome(c) {
+			asked = append(asked, batch.Ref{ID: c.ID, IsScript: true})
+		}
 	}
-	out, err := s.query(ctx, "squeue", "--noheader", "--states=all", "--jobs="+c.ID, "--format=%i")
-	if err != nil && !strings.Contains(err.Error(), "Invalid job id") {
-		return unknown, fmt.Errorf("%w: %w", batch.ErrBusy, err)
-	}
-	if err == nil && !isBlank(out) {
-		return leftToSlurm, nil
+	if asked == nil {
+		return nil, nil
 	}
 
+	// %i is the id of a task in its array, and %A is the number that it gets at its start.
+	out, err := s.query(ctx, "squeue", "--noheader", "--states=all", "--jobs="+joinIDs(withWholeArrays(asked)), "--format=%i %A")
+	if err != nil && !strings.Contains(err.Error(), "Invalid job id") {
+		return nil, err
+	}
+	isKnown := map[string]bool{}
+	for word := range strings.FieldsSeq(out) {
+		leader, _ := leaderID(word)
+		array, _, _ := strings.Cut(leader, "_")
+		isKnown[array] = true
+		for _, id := range idsOfLine(leader) {
+			isKnown[id] = true
+		}
+	}
+	return isKnown, nil
+}
+
+// judge returns nil if the accounting proves that a condition on a forgotten job holds.
+func (s *System) judge(ctx context.Context, c sbatch.Condition, script *batch.JobScript) *batch.DependencyError {
 	ended, failed := s.endedParts(ctx, c.ID)
+	isArray := !strings.Contains(c.ID, "_") && slices.ContainsFunc(ended, func(id string) bool {
+		return strings.HasPrefix(id, c.ID+"_")
+	})
+
 	never := &batch.DependencyError{Condition: c.String()}
 	switch {
 	case len(ended) == 0:
-		return unknown, nil
-	case c.Kind == setting.AfterNotOK && len(failed) == 0:
+		never.Why = "neither Slurm nor its accounting knows how the job " + c.ID + " has ended" + withoutDependency
+	case c.Kind == setting.AfterStart, c.Kind == setting.AfterNotOK && failed != nil:
+		return nil
+	case c.Kind == setting.AfterNotOK:
 		never.Why = "the accounting has no failure of Slurm's job " + c.ID
-	case c.Kind == setting.AfterSameRow && script.Tasks != "" && strings.Contains(ended[0], "_"):
+	case c.Kind == setting.AfterSameRow && script.Tasks != "" && isArray:
 		array, _ := sbatch.ParseArray(script.Tasks, math.MaxInt32) // the Tracker has made the list
-		never.Why = "the same task of Slurm's array " + c.ID + " did not complete"
-		never.Tasks = commonTasks(failed, array.Tasks)
-		if never.Tasks != nil {
-			break
+		never.Why = "the accounting does not show that the same task of Slurm's array " + c.ID + " has completed"
+		for _, task := range array.Tasks {
+			if id := memberID(c.ID, task); !slices.Contains(ended, id) || slices.Contains(failed, id) {
+				never.Tasks = append(never.Tasks, strconv.Itoa(task))
+			}
 		}
-		if len(commonTasks(ended, array.Tasks)) < len(array.Tasks) { // a task that was cancelled while it waited is missing
-			return unknown, nil
+		if never.Tasks == nil {
+			return nil
 		}
-		return satisfied, nil
-	case c.Kind == setting.AfterNotOK || len(failed) == 0:
-		return satisfied, nil
-	default:
+	case failed != nil:
 		never.Why = "Slurm's job " + failed[0] + " did not complete"
+	case isArray:
+		never.Why = "Slurm has forgotten the array " + c.ID + ", and its accounting lacks tasks that were cancelled " +
+			"while they waited" + withoutDependency
+	default:
+		return nil
 	}
-	return unknown, never
+	return never
 }
 
-// commonTasks returns the tasks that ids of sacct have too, such as 7_2 and 7_[4-9].
-func commonTasks(ids []string, tasks []int) (common []string) {
-	var parts []string
-	for _, id := range ids {
-		_, part, _ := strings.Cut(id, "_")
-		part, _, _ = strings.Cut(strings.Trim(part, "[]"), "%")
-		parts = append(parts, part)
-	}
-	ofIDs := strings.Join(parts, ",")
-
-	for _, task := range tasks {
-		if listHas(ofIDs, task) {
-			common = append(common, strconv.Itoa(task))
-		}
-	}
-	return common
-}
+const withoutDependency = "; if it has completed, submit this job again without that dependency"
 
 // endedParts asks the accounting about a job, a task or an array. It returns the ids of the parts that have ended, and of
 // those among them that did not complete.

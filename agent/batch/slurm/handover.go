@@ -34,6 +34,9 @@ func handOverOptions(s *batch.JobScript, own string) (options []string, _ error)
 	if s.Order.Paused {
 		options = append(options, "--hold")
 	}
+	if s.Conditions != nil { // so a cancelled job was cancelled by a person, and no retry may run it
+		options = append(options, "--kill-on-invalid-dep=no")
+	}
 	if s.Conditions == nil && own == OwnDependency(s) {
 		return options, nil
 	}

@@ -79,17 +79,10 @@ func lookup(env []string, name string) (value string, isSet bool) {
 func ScriptNames(s *batch.JobScript) []string { return requestOf(s).JobNames("") }
 
 // IsSingleton reports whether Slurm will let a job script wait for the earlier jobs of its name.
-func IsSingleton(s *batch.JobScript) bool {
-	isSingleton, _ := requestOf(s).Singleton()
-	return isSingleton
-}
+func IsSingleton(s *batch.JobScript) bool { return requestOf(s).IsSingleton() }
 
-// HasHold reports whether the own options of a job script put it on hold.
-func HasHold(s *batch.JobScript) bool {
-	request := requestOf(s)
-	isHold := func(o sbatch.Option) bool { return o.Name == "hold" }
-	return slices.ContainsFunc(slices.Concat(request.Header.Options, request.Arguments), isHold)
-}
+// NeedsOneArray returns the option of a job script that has another meaning if its tasks are jobs of their own, or "".
+func NeedsOneArray(s *batch.JobScript) string { return requestOf(s).QueueOption() }
 
 // ScriptFiles returns the patterns of a job script's logs and input, with the names of job and user filled in.
 func ScriptFiles(s *batch.JobScript) (logs []string, input string) {

@@ -41,7 +41,7 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 
 	dependency := OwnDependency(script)
 	if script.IsDeferred {
-		if dependency, warning, err = s.checkForgotten(ctx, script); err != nil {
+		if dependency, err = s.checkForgotten(ctx, script); err != nil {
 			return "", "", err
 		}
 	}
@@ -57,8 +57,7 @@ func (s *System) submitScript(ctx context.Context, spec batch.Spec) (id, warning
 		command = append(command, relayDelay)
 	}
 	a := s.runAsOwner(ctx, script, command...)
-	warning = strings.Trim(a.Message+"; "+warning, "; ")
-	return answeredID(a), warning, handOverError(script, a, scriptError(a, script.IsDeferred))
+	return answeredID(a), a.Message, handOverError(script, a, scriptError(a, script.IsDeferred))
 }
 
 // runAsOwner calls sbatch as after a login. command is the path of a script with its arguments.

@@ -422,8 +422,8 @@ func (a *App) jobRunCommand() *cobra.Command {
 func (a *App) jobAbortCommand() *cobra.Command {
 	var f jobFilter
 	cmd := command("abort ID...", "Stop jobs before they are complete",
-		"Abort jobs. Each job becomes ABORTED at once, and its site stops the code. Jobs that have already ended "+
-			"do not change.",
+		"Abort jobs. Each job becomes ABORTED at once, and its site stops the code. A job that has failed because of "+
+			"an earlier job stays in ERROR, but a retry of that job no longer runs it. Other ended jobs do not change.",
 		"  consort job abort j01ke5nz\n  consort job abort --label night-42", f.idsOrFilters, nil)
 	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
 		hasEnded := func(j userapi.Summary) bool { return uws.Phase(j.Phase).Final() }

@@ -20,10 +20,10 @@ import (
 // --like and by prov rerun, and returns the definition of the submission.
 func (a *App) addEarlierJob(
 	cmd *cobra.Command, c *userapi.Client, job *userapi.Job, unset []string, s *userapi.Submission,
-) (*definition.Definition, error) {
+) error {
 	r := userapi.Repeat{Job: job, Given: slices.Concat(unset, givenSettings(cmd))}
 	if err := readDefinitions(cmd.Context(), c, &r, s); err != nil {
-		return nil, err
+		return err
 	}
 	if job.NewerVersion != "" && r.New.Version == r.Old.Version && r.New.Name == r.Old.Name {
 		a.notify("Warning: this job runs %s %s, but the newer version %s exists. To use it: consort job submit "+
@@ -34,7 +34,7 @@ func (a *App) addEarlierJob(
 		isResource := func(k definition.ResourceKind) bool { return strings.EqualFold(k.Field(), name) }
 		if !slices.ContainsFunc(definition.ResourceKinds, isResource) &&
 			r.Old.Parameter(name) == nil && r.Old.Input(name) == nil {
-			return nil, usageError(cmd, "--unset %s: %s has no such parameter or input", name, r.Old.Name)
+			return usageError(cmd, "--unset %s: %s has no such parameter or input", name, r.Old.Name)
 		}
 	}
 	for _, f := range s.Fields {
@@ -45,24 +45,24 @@ func (a *App) addEarlierJob(
 	}
 	var err error
 	if r.Foreign, err = hasForeignSettings(cmd.Context(), c, job); err != nil {
-		return nil, err
+		return err
 	}
 
 	again := r.Request()
 	if len(again.Secrets) > 0 {
 		name := again.Secrets[0]
 		if variable := r.Old.SecretVariable(name); variable != "" {
-			return nil, fmt.Errorf("job %s had the secret %s; %s", job.ID, variable, script.SecretAdvice)
+			return fmt.Errorf("job %s had the secret %s; %s", job.ID, variable, script.SecretAdvice)
 		}
 		hint := "Give it with -p " + name + "=VALUE"
 		if cmd.Flags().Lookup("unset") != nil {
 			hint += ", or leave it out with --unset " + name
 		}
-		return nil, &advice{fmt.Errorf("parameter %s is secret, so it cannot be copied from the earlier job", name), hint}
+		return &advice{fmt.Errorf("parameter %s is secret, so it cannot be copied from the earlier job", name), hint}
 	}
 	isValue := func(name string) bool { return r.Old.ParameterOfValue(name) != nil || r.Old.Input(name) != nil }
 	if slices.ContainsFunc(again.Dropped, isValue) {
-		return nil, &advice{
+		return &advice{
 			fmt.Errorf("%s does not have these values of the earlier job: %s", s.Definition, strings.Join(again.Dropped, ", ")),
 			fmt.Sprintf("To run without them: consort job submit %s --like %s --unset %s", s.Definition, job.ID,
 				strings.Join(again.Dropped, " --unset ")),
@@ -73,7 +73,7 @@ func (a *App) addEarlierJob(
 			s.Definition, strings.Join(again.Dropped, ", "))
 	}
 	s.Sources = again.Sources
-	return r.New, s.AddFields(again.Fields)
+	return s.AddFields(again.Fields)
 }
 
 // readDefinitions reads the definitions of the earlier job and of the submission. A submission without a definition

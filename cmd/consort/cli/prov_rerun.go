@@ -76,12 +76,7 @@ func (a *App) rerun(cmd *cobra.Command, text string, f *rerunFlags) error {
 	if err := addSecrets(cmd, job, f.secrets, s); err != nil {
 		return err
 	}
-	d, err := a.addEarlierJob(cmd, c, job, nil, s)
-	if err != nil {
-		return err
-	}
-	copied := singleton{App: a, c: c, settings: &s.Settings}
-	if err := copied.awaitAsStored(ctx, d); err != nil {
+	if err := a.addEarlierJob(cmd, c, job, nil, s); err != nil {
 		return err
 	}
 	made, err := c.Submit(ctx, *s)

@@ -368,7 +368,7 @@ func (r *scriptRun) readScript(ctx context.Context) (err error) {
 	if err := r.checkInput(); err != nil {
 		return err
 	}
-	if err := r.applySlurmOptions(ctx); err != nil {
+	if err := r.applySlurmOptions(); err != nil {
 		return err
 	}
 	if err := r.checkSlurmQueue(ctx); err != nil {

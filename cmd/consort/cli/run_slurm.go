@@ -51,14 +51,11 @@ func (r *scriptRun) readSlurmFlags(ctx context.Context) error {
 }
 
 // applySlurmOptions obeys the options that only the script's header may have shown.
-func (r *scriptRun) applySlurmOptions(ctx context.Context) error {
+func (r *scriptRun) applySlurmOptions() error {
 	s := r.script
 	r.flags.dryRun = r.flags.dryRun || s.Switches["test-only"]
 	r.news.IsDryRun = r.flags.dryRun
 	r.job.Settings.After = append(r.job.Settings.After, s.After...)
-	if err := r.awaitNamesakes(ctx); err != nil {
-		return err
-	}
 	r.staysPlain = s.Account.InPlace != nil // it has no private files, and retryInPlace edits its text
 	if s.Account.InPlace != nil && r.flags.key != "" {
 		return usageError(r.cmd, "--key cannot be used with --chdir, because a job that runs in place may start "+

@@ -183,33 +183,16 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	return a.finishSubmit(ctx, c, userapi.Ref{Definition: nameOfRef(s.Definition), ID: made.ID}, f, timeout)
 }
 
-// addStored adds the values of --like to a submission, and the dependencies that a singleton job script needs.
+// addStored adds the values of --like to a submission.
 func (a *App) addStored(cmd *cobra.Command, c *userapi.Client, f *submitFlags, s *userapi.Submission) error {
-	ctx := cmd.Context()
-	var d *definition.Definition
-	switch {
-	case f.like != "":
-		job, err := a.findJob(ctx, c, f.like)
-		if err != nil {
-			return err
-		}
-		if d, err = a.addEarlierJob(cmd, c, job, f.unset, s); err != nil {
-			return err
-		}
-	case ids.IsScript(s.Definition):
-		stored, err := c.Definition(ctx, s.Definition)
-		if err != nil {
-			return explainSubmitError(err, s, "")
-		}
-		if d, err = decodeContent(stored); err != nil {
-			return err
-		}
-	default:
+	if f.like == "" {
 		return nil
 	}
-
-	job := singleton{App: a, c: c, settings: &s.Settings, hasKey: f.key != "", onlyWarns: f.reuse}
-	return job.awaitAsStored(ctx, d)
+	job, err := a.findJob(cmd.Context(), c, f.like)
+	if err != nil {
+		return err
+	}
+	return a.addEarlierJob(cmd, c, job, f.unset, s)
 }
 
 // refusePath explains how to run a script or a folder that was given in place of the name of a code.
@@ -363,7 +346,7 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 	case p != nil && (p.Status == 400 || p.Code == "missing-parameters"):
 		return &advice{err, "See its parameters and inputs with: consort definition show " + s.Definition + hint}
 	case mayHaveSucceeded(err):
-		if s.Key == "" || mayAwaitNamesakes(s) {
+		if s.Key == "" {
 			return &advice{err, "The job may or may not have been created. Before you submit it again, look for it " +
 				"with: consort job ls"}
 		}

@@ -244,8 +244,9 @@ func timeLeftText(s *userapi.Sweep) string {
 
 func (a *App) sweepAbortCommand() *cobra.Command {
 	return a.sweepAction("abort NAME", "Stop a sweep",
-		`Abort all jobs of a sweep that have not ended. Rows that have no job yet are not started. Completed rows are kept. To
-continue the sweep, submit it again, or retry it.`,
+		`Abort all jobs of a sweep that have not ended. Rows that have no job yet are not started. Completed rows are kept. Rows
+that have failed because of earlier jobs no longer run when these jobs are retried. To continue the sweep, submit it
+again, or retry it.`,
 		"  consort sweep abort scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.AbortSweep(ctx, args[0]); err != nil {
 				return err

@@ -194,15 +194,11 @@ func (a *App) sweepRequest(
 	if f.like != "" {
 		job, err := a.findJob(cmd.Context(), c, f.like)
 		if err == nil {
-			_, err = a.addEarlierJob(cmd, c, job, append(variedNames(r, d), f.unset...), &s)
+			err = a.addEarlierJob(cmd, c, job, append(variedNames(r, d), f.unset...), &s)
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-	}
-	rows := singleton{App: a, c: c, settings: &s.Settings, sweep: f.name, hasKey: f.key != "", onlyWarns: true}
-	if err := rows.awaitAsStored(cmd.Context(), d); err != nil {
-		return nil, nil, err
 	}
 	r.Values, r.Settings = fieldValues(s.Fields), userapi.SettingTexts(s.Settings)
 	return r, d, nil

@@ -64,7 +64,6 @@ func (l *Launch) Prepare(ctx context.Context, r *workspace.Ready) (launch.Plan, 
 		IsDeferred: l.isDeferred(), Task: task, Digest: l.Lease.Definition.Digest,
 	}}
 	s.Script.Dependency = slurm.OwnDependency(&s.Script)
-	s.Script.HasHold = slurm.HasHold(&s.Script)
 	findFiles(s)
 	l.createLogDirs(s.Logs)
 	l.Turn.SetNames(slurm.ScriptNames(&s.Script))
