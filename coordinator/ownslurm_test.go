@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ batch.job_name = "job.sh"
 [script.site]
 name = "den.alice"
 as_written = true
-slurm.header = ["#SBATCH -n 5000 -O"]
+slurm.header = ["#SBATCH -n 5000 -O %s"]
 in_place = { directory = "/data", store = "store", number = "1", round = %d }
 `
 
@@ -52,11 +53,12 @@ func (w *chainWorld) useOwnSlurm() {
 }
 
 // storeInPlace stores a script with signatures for a single job and for the tasks 1 and 2.
-func (w *chainWorld) storeInPlace(round int) (ref, version string) {
+func (w *chainWorld) storeInPlace(round int, options ...string) (ref, version string) {
 	key, err := userkey.Open(filepath.Join(w.T.TempDir(), "key"))
 	w.must(err)
 	bundle, err := definition.FromFiles(map[string][]byte{
-		definition.MainFile: fmt.Appendf(nil, inPlaceDefinition, key.Public(), round), definition.FolderFile: {},
+		definition.MainFile:   fmt.Appendf(nil, inPlaceDefinition, key.Public(), strings.Join(options, " "), round),
+		definition.FolderFile: {},
 	})
 	w.must(err)
 	stored, err := w.alice().UploadScript(w.T.Context(), bundle)

@@ -2,9 +2,9 @@ package coordinator_test
 
 import (
 	"net/http"
-	"slices"
 	"testing"
 
+	"consort/coordinator/coordtest"
 	"consort/shared/setting"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
@@ -40,28 +40,188 @@ func (w *chainWorld) isSlurmArray(name string) bool {
 	return sweep.SlurmArray
 }
 
-func TestRetryOutdatesFollowersInSlurm(t *testing.T) {
+// accept lets Slurm take a job.
+func (w *chainWorld) accept(job, id string) *coordtest.Attempt {
+	a := w.lease(job)
+	report := siteapi.Report{State: "submitted", Facts: siteapi.Facts{BatchID: id}}
+	if status, err := w.Site.Call(a.Path()+"/report", report, nil); err != nil {
+		w.T.Fatalf("the report has the status %d: %v", status, err)
+	}
+	return a
+}
+
+// acceptArray submits an array, and returns the jobs of its two tasks.
+func (w *chainWorld) acceptArray(name, id string, after ...string) []string {
+	w.submitArray(name, after...)
+	rows := w.rowJobs(name)
+	w.accept(rows[0], id+"_1")
+	w.accept(rows[1], id+"_2")
+	return rows
+}
+
+func (w *chainWorld) submitAfter(after string, options ...string) string {
+	ref, _ := w.storeInPlace(0, options...)
+	return w.submit(ref, setting.AfterField, after)
+}
+
+// giveUp returns a job as its agent does at DependencyNeverSatisfied.
+func (w *chainWorld) giveUp(job string) {
+	request := siteapi.ReturnRequest{Reason: siteapi.NeverSatisfied}
+	if status, err := w.Site.Call(w.lease(job).Path()+"/return", request, nil); err != nil {
+		w.T.Fatalf("the return has the status %d: %v", status, err)
+	}
+}
+
+func (w *chainWorld) retryArray(name string) error {
+	_, version := w.storeInPlace(1)
+	_, err := w.alice().RetrySweep(w.T.Context(), name, userapi.RetrySweep{Version: version})
+	return err
+}
+
+func (w *chainWorld) wantRefusal(err error, words ...string) {
+	w.T.Helper()
+	if err == nil {
+		w.T.Fatalf("the request has succeeded, want a refusal with %q", words)
+	}
+	w.WantWords(err.Error(), words...)
+}
+
+func TestRetryWaitsForFollowersInSlurm(t *testing.T) {
+	withChains(t, func(w *chainWorld) {
+		w.useSlurmQueue()
+		rows := w.acceptArray("reduce", "7")
+		ofTask := w.accept(w.submitAfter("afterany:"+rows[1]), "8").Job
+		ofArray := w.accept(w.submitAfter("afterany:reduce"), "9").Job
+
+		w.fail(rows[0])
+		w.wantRefusal(w.retryArray("reduce"), "consort job wait "+ofArray, "consort job abort "+ofArray)
+		limit := userapi.SweepLimits{MaxFailures: new(1)}
+		w.wantRefusal(w.alice().ResumeSweep(w.T.Context(), "reduce", limit), "--max-failures")
+
+		w.change(ofArray, "/phase", "PHASE", "ABORT")
+		w.must(w.retryArray("reduce"))
+		retry := w.successor(rows[0])
+		if !w.View(ofTask).SlurmKeepsQueue {
+			w.T.Error("want the follower of the other task to stay in Slurm")
+		}
+		w.WantWords(w.submitArray("stack", "aftercorr:reduce"), "not one array in Slurm")
+
+		// The array 7 has a failure, which Slurm would count.
+		w.accept(retry, "10_1")
+		w.lease(retry).Commit(siteapi.Facts{})
+		ref, _ := w.storeInPlace(0, "--hold")
+		w.WantWords(w.refused(http.StatusBadRequest, ref, setting.AfterField, "reduce"), "Slurm cannot wait for sweep reduce")
+	})
+}
+
+func TestRetryLooksDownTheChain(t *testing.T) {
+	withChains(t, func(w *chainWorld) {
+		w.useSlurmQueue()
+		reduce := w.acceptArray("reduce", "7")
+		stack := w.acceptArray("stack", "8", "aftercorr:reduce")
+		last := w.accept(w.submitAfter("afterany:stack"), "9").Job
+
+		w.fail(reduce[0])
+		w.giveUp(stack[0])
+		w.waitError(stack[0], "cannot be satisfied")
+		w.wantRefusal(w.retryArray("reduce"), "consort job wait "+last)
+	})
+}
+
+func TestTaskThatMissedItsArrayKeepsFollowerInConsort(t *testing.T) {
 	withChains(t, func(w *chainWorld) {
 		w.useSlurmQueue()
 		w.submitArray("reduce")
 		rows := w.rowJobs("reduce")
-		w.lease(rows[1])
-		ref, _ := w.storeInPlace(0)
-		follower := w.lease(w.submit(ref, setting.AfterField, "afterany:"+rows[1]))
+		w.lease(rows[0])
+		w.accept(rows[1], "7_2")
+		follower := w.submitAfter("reduce")
+		w.waitReason(follower, "waits for sweep reduce to complete")
 
 		w.fail(rows[0])
-		_, version := w.storeInPlace(1)
-		_, err := w.alice().RetrySweep(w.T.Context(), "reduce", userapi.RetrySweep{Version: version})
-		w.must(err)
-		w.successor(rows[0])
-
-		waiting := siteapi.AttemptInfo{Job: follower.Job, Epoch: follower.Epoch, Recallable: true}
-		running := siteapi.AttemptInfo{Job: rows[1], Epoch: 1}
-		isFollower := func(a siteapi.AttemptRef) bool { return a.Job == follower.Job }
-		if recalled := w.Site.Poll(0, 0, waiting, running).Recall; !slices.ContainsFunc(recalled, isFollower) {
-			w.T.Errorf("the recalled jobs are %v, want the job that names a task by its id", recalled)
+		w.lease(rows[1]).Commit(siteapi.Facts{})
+		w.waitError(follower, "has completed only 1 of 2 rows")
+		if attempts := w.View(follower).Attempts; len(attempts) > 0 {
+			w.T.Errorf("the follower has the attempts %v, want none", attempts)
 		}
-		w.WantWords(w.submitArray("stack", "aftercorr:reduce"), "not one array in Slurm")
+	})
+}
+
+func TestJobThatSlurmGaveUpIsNotSubmittedAgain(t *testing.T) {
+	withChains(t, func(w *chainWorld) {
+		w.useSlurmQueue()
+		ref, _ := w.storeInPlace(0)
+		first := w.accept(w.submit(ref), "7").Job
+		second := w.accept(w.submitAfter(first, "-d afterok:3"), "8").Job
+
+		w.giveUp(second)
+		w.lease(first).Commit(siteapi.Facts{})
+		w.waitError(second, "DependencyNeverSatisfied")
+	})
+}
+
+func TestAbortEndsChainOfFailedJob(t *testing.T) {
+	withChains(t, func(w *chainWorld) {
+		w.useSlurmQueue()
+		rows := w.acceptArray("reduce", "7")
+		w.fail(rows[0])
+		w.lease(rows[1]).Commit(siteapi.Facts{})
+		w.submitArray("stack", "reduce")
+		w.submitArray("plot", "reduce")
+		stack := w.rowJobs("stack")
+		plot := w.rowJobs("plot")
+		aborted := w.submitAfter("reduce")
+		late := w.submitAfter("reduce")
+		for _, job := range []string{stack[0], stack[1], plot[0], plot[1], aborted, late} {
+			w.waitError(job, "cannot be satisfied")
+		}
+
+		w.change(aborted, "/phase", "PHASE", "ABORT")
+		w.change(plot[0], "/phase", "PHASE", "ABORT")
+		w.must(w.alice().AbortSweep(w.T.Context(), "stack"))
+		w.must(w.retryArray("reduce"))
+		w.successor(plot[1])
+		next := w.successor(late)
+		w.change(late, "/phase", "PHASE", "ABORT")
+		w.WaitPhase(next, "ABORTED")
+
+		testenv.WaitFor(w.T, "the rows of stack count as aborted", func() bool {
+			sweep, err := w.alice().Sweep(w.T.Context(), "stack")
+			return err == nil && sweep.Counts.Aborted == 2
+		})
+		for _, job := range []string{stack[0], stack[1], plot[0], aborted} {
+			if view := w.View(job); view.ReplacedBy != "" || view.Phase != "ERROR" {
+				w.T.Errorf("the aborted job is %s and replaced by %q, want ERROR and no new job", view.Phase, view.ReplacedBy)
+			}
+		}
+	})
+}
+
+func TestOptionsThatNeedSlurmsQueue(t *testing.T) {
+	withChains(t, func(w *chainWorld) {
+		w.useSlurmQueue()
+		elsewhere := w.draft("probe")
+		waiting := w.submitAfter(elsewhere, "-d afterany:3")
+		ref, _ := w.storeInPlace(0)
+		inSlurm := w.accept(w.submit(ref), "7").Job
+
+		for _, option := range []string{"--hold", "--dependency=singleton", "--dependency=afterok:3"} {
+			ref, _ := w.storeInPlace(0, "-J other", option)
+			w.WantWords(w.refused(http.StatusBadRequest, ref, setting.AfterField, elsewhere), option, "cannot wait for job "+elsewhere)
+			w.WantWords(w.refused(http.StatusBadRequest, ref, setting.AfterField, waiting), option, waiting+", which waits in Consort")
+
+			array := userapi.SubmitSweep{Name: "scan", Definition: ref, Each: []userapi.Each{{Name: "task", Text: "1,2"}}}
+			array.MaxFailures = new(1)
+			_, err := w.alice().SubmitSweep(w.T.Context(), array)
+			w.wantRefusal(err, option, "jobs of their own")
+
+			w.accept(w.submit(ref, setting.AfterField, inSlurm), "8")
+		}
+
+		ref, _ = w.storeInPlace(0, "-d singleton")
+		w.WantWords(w.refused(http.StatusBadRequest, ref), "consort job wait "+waiting)
+		w.change(waiting, "/phase", "PHASE", "ABORT")
+		w.submit(ref)
 	})
 }
 

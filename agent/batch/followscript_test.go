@@ -99,3 +99,19 @@ func TestRowsArePaced(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheEndOfAnArrayIsUrgent(t *testing.T) {
+	tracker := NewTracker(TrackerConfig{})
+	var tasks []*Job
+	for _, task := range []string{"1", "2", "3"} {
+		tasks = append(tasks, tracker.Follow(taskSpec("s", task), Ref{ID: "7_" + task}, nil))
+	}
+
+	for i, task := range tasks {
+		task.noteScriptExit(new(Exit))
+		isLast := i == len(tasks)-1
+		if isAsked := tracker.claimEarlyQuery() || tracker.needsRowQuery(); isAsked != isLast {
+			t.Errorf("the end of task %d causes an early query: %v, want %v", i+1, isAsked, isLast)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package jobs
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
@@ -195,7 +196,7 @@ func checkGivenUp(v *state.View, f *follower) error {
 		return nil
 	}
 	last, err := v.Attempt(f.Id, f.Epoch)
-	if err != nil || last.Message != siteapi.NeverSatisfied {
+	if err != nil || !strings.HasSuffix(last.Message, siteapi.NeverSatisfied) {
 		return ignoreNotFound(err)
 	}
 	for _, d := range f.outlook.after.Targets() {

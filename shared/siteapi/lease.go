@@ -172,6 +172,6 @@ type ReturnRequest struct {
 	Moved bool `json:"moved,omitempty"`
 	// ArrayRefused means that Slurm has refused the array of this task. The rows then come as single jobs.
 	ArrayRefused bool `json:"arrayRefused,omitempty"`
-	// WasHeld means that a person held the job script in Slurm. The next lease says so, or its sweep is paused.
+	// WasHeld means that the next lease of a job script must hold it in Slurm. The agent only repeats that of its lease.
 	WasHeld bool `json:"wasHeld,omitempty"`
 }

@@ -14,7 +14,7 @@ type ForSlurm struct {
 // IsTask reports whether the job is a task of a Slurm array. f may be nil.
 func (f *ForSlurm) IsTask() bool { return f != nil && !f.Round.IsZero() }
 
-// Dependency names a job or a sweep that has been leased to the same site.
+// Dependency names a job or a sweep that the site's Slurm has accepted.
 type Dependency struct {
 	Kind   string `json:"kind"` // as in --dependency of sbatch
 	Source string `json:"source"`

@@ -30,18 +30,20 @@ func keepsQueue(t *testing.T, c *cluster) {
 		"retry": retriesArray, "pause": pausesArray, "chain": retriesDownChain, "mail": mailsLikeSlurm,
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
 		"files": placesFilesInTurn, "requeue": refusesRequeuedTask, "again": replacesRunningArray,
-		"turns": keepsTurnsAfterRetry, "awaited": abortsAwaitedTask, "byid": protectsFollowerBySlurmID,
-		"hold": keepsHoldAfterRetry, "own pause": endsOwnPause, "left": keepsCopyForLeftJob,
+		"turns": keepsTurnsAfterRetry, "awaited": abortsAwaitedTask, "copies": pausesCopies,
+		"hold": keepsHoldAtRetry, "left": keepsCopyForLeftJob,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again", "awaited", "hold", "left")
+				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again", "awaited", "hold", "left",
+					"copies")
 				test(c.ada.in(t))
 			})
 		})
 	}
 	running.Wait()
 
+	t.Run("aborted followers", func(t *testing.T) { leavesAbortedFollowers(c.ada.in(t)) })
 	t.Run("full site", func(t *testing.T) { passesFullSite(c.ada.in(t)) })
 	t.Run("without the agent", func(t *testing.T) { runsWithoutAgent(c.ada.in(t)) })
 	for name, hook := range map[string]string{
@@ -153,6 +155,7 @@ func submitsTasksAlone(u *user) {
 	const script = ` --wait --mail-type=END --mail-user=/dev/null --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'`
 	u.ok(in+"consort sbatch --array=9000-9002%1"+script+"; xargs <ran",
 		"a Slurm job of its own", "Invalid job array", "only for the last task", "9000 9001 9002")
+	u.want(1, in+"consort sbatch --array=9000-9002 --hold"+script, "--hold needs one array in Slurm", "Invalid job array")
 	u.ok(in+"consort sbatch --array=1-2 --max-failures 1"+script, "a Slurm job of its own: Slurm cannot obey --max-failures")
 }
 
@@ -183,13 +186,16 @@ func replacesRunningArray(u *user) {
 	const array = `consort sbatch -J again --name again --array=1-2 --wrap 'echo start >>order
 		trap "sleep 3; echo saved >>order; exit 1" TERM
 		until [ -e go ]; do sleep 0.1; done; echo end >>order'`
-	last := u.ok(in + "exec 2>said; " + array + ` >said; next=$(consort sbatch --parsable -d afterany:again --wrap 'echo next >>order')
-		consort sbatch --parsable -d afterany:$next --wrap 'echo last >>order'`)
+	next := u.ok(in + "exec 2>said; " + array + ` >said; consort sbatch --parsable -J next -d afterany:again --wrap 'echo next >>order'`)
 	u.until(in + "grep -c start order | grep -x 2")
+	u.untilQueued("next")
 
-	u.ok(in + strings.Replace(array, "--array", "--again --array", 1))
+	again := in + strings.Replace(array, "--array", "--again --array", 1)
+	u.want(1, again, "consort job abort "+next)
+	u.ok("consort job abort " + next)
+	u.ok(again)
 	u.until(in + "grep -c start order | grep -x 4")
-	u.ok(in+"touch go; consort job wait "+last+"; xargs <order", "start start saved saved start start end end next last")
+	u.ok(in+"touch go; consort sweep wait again; echo $(cat order).", "start start saved saved start start end end.")
 }
 
 func keepsTurnsAfterRetry(u *user) {
@@ -217,7 +223,7 @@ func placesFilesInTurn(u *user) {
 
 // passesFullSite takes all cores of the site by jobs in copies, which wait in Slurm or in the agent.
 func passesFullSite(u *user) {
-	u.ok("mkdir ~/full; cd ~/full; consort run --detach --name full --sbatch=--hold --array 1-140 true")
+	u.ok("mkdir ~/full; cd ~/full; consort run --detach --name full --sbatch=--begin=now+1hour --array 1-140 true")
 	u.until("consort site ls -o json | jq -e '.[0].running >= 128'")
 	u.ok("cd ~/full; consort sbatch --wait --array=1-2 --wrap true; consort sweep abort full")
 }

@@ -1,6 +1,6 @@
 package scripttest
 
-// This file has the cases of TestSlurmKeepsQueue in which the agent's own cancel or late submit could mislead Slurm.
+// This file has the cases of TestSlurmKeepsQueue in which a retry, an abort or a late submit meets dependent jobs.
 
 // failsOnce is the script of an array 1-2, whose first task needs the file fixed, and whose second waits for the file go.
 const failsOnce = ` --array=1-2 --wrap 'if [ $SLURM_ARRAY_TASK_ID = 1 ]; then [ -e fixed ]
@@ -11,7 +11,7 @@ func (u *user) untilQueued(name string) { u.until("squeue -h -n " + name + " | g
 func abortsAwaitedTask(u *user) {
 	in := inDir("awaited")
 	array := u.ok(in + "consort sbatch --slurm-id --parsable --name awaited --array=1-6%1 --wrap 'sleep 500' 2>said")
-	ofConsort := u.ok(in + "consort sbatch --parsable -J ofconsort -d afterok:awaited_3 --wrap 'touch ran' 2>said")
+	ofConsort := u.ok(in + "consort sbatch --parsable -J ofconsort -d 'afterok:awaited_[3-4]' --wrap 'touch ran' 2>said")
 	plain := u.ok(in + "$REAL --parsable -d afterok:" + array + "_6 --wrap 'touch ran'")
 	u.untilQueued("ofconsort")
 
@@ -21,61 +21,77 @@ func abortsAwaitedTask(u *user) {
 	u.ok(in + "scancel " + plain + "; test ! -e ran")
 }
 
-func protectsFollowerBySlurmID(u *user) {
-	in := inDir("byid")
-	u.ok(in + "consort sbatch -J byid --name byid --hold" + failsOnce)
-	second := u.ok(in + "consort sbatch --slurm-id --parsable -d afterok:byid --wrap 'echo second >>ran' 2>said")
-	third := u.ok(in + "consort sbatch --parsable -J byid3 -d afterany:" + second + " --wrap 'echo third >>ran' 2>said")
-	late := u.ok(in + "touch par; consort sbatch --parsable --with par -d afterany:" + second + ",afterany:byid " +
-		"--wrap 'echo late >>ran' 2>said")
-	u.untilQueued("byid3")
-	u.ok("scontrol release name=byid")
-	u.until("consort sweep get byid -o json | jq -e '.counts.failed == 1'")
-
-	u.ok(in + "touch fixed; consort sweep retry byid")
-	u.want(3, "consort job wait "+third)
-	u.ok("consort job get "+third, "afterany:"+second+" cannot be satisfied", "without --slurm-id")
-	u.until("squeue -h -t PD -n byid | grep -q .")
-	u.ok(in + "scontrol release $(squeue -h -t PD -n byid -o %F); touch go")
-	u.want(3, "consort job wait "+late)
-	u.until(in + "[ \"$(cat ran)\" = second ]")
-}
-
-func keepsHoldAfterRetry(u *user) {
+// keepsHoldAtRetry has followers that a person holds, one of them after a pause. They keep their ids and their holds.
+func keepsHoldAtRetry(u *user) {
 	in := inDir("hold")
 	u.ok(in + "consort sbatch --name hold" + failsOnce)
 	u.until("consort sweep get hold -o json | jq -e '.counts.failed == 1'")
 	held := u.ok(in + "consort sbatch --parsable -J holdjob -d afterany:hold --wrap 'echo held >>ran' 2>said")
-	u.ok(in + "consort sbatch -J ownhold --name ownhold --hold --array=1-2 -d afterany:hold --wrap true")
-	u.ok(in + "consort sbatch -J holdarray --name holdarray --array=1-2%1 -d afterany:hold --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'")
+	u.ok(in + "consort sbatch -J holdarray --name holdarray --array=1-2%1 -d afterany:hold --wrap 'echo task >>ran'")
 	u.untilQueued("holdjob")
 	u.untilQueued("holdarray")
+	u.ok("consort sweep pause holdarray")
+	u.until("squeue -hr -n holdarray -o %r | grep -c JobHeldUser | grep -x 2")
+	u.ok("consort sweep resume holdarray")
+	u.until("! squeue -hr -n holdarray -o %r | grep JobHeld")
 
-	u.ok(in + "scontrol hold name=holdjob; scontrol hold $(squeue -h -n holdarray -o %F)_2; touch fixed; consort sweep retry hold")
-	u.until("[ -z \"$(squeue -h -n holdjob,holdarray)\" ]")
-	u.ok(in + "touch go")
-	u.until("squeue -hr -n holdjob,holdarray -o %r | grep -c JobHeldUser | grep -x 3")
-	u.ok(in+"test ! -e ran; consort sweep get holdarray", "paused")
-	u.ok("consort sweep get ownhold; consort sweep abort ownhold", "!paused")
-	u.ok(in+"scontrol release $(squeue -h -n holdjob -o %i); consort job wait "+held+"; "+
-		"consort sweep resume holdarray; consort sweep wait holdarray; xargs <ran", "held 1 2")
+	const queue = "squeue -hr -n holdjob,holdarray -o '%i %r' | sort"
+	before := u.ok(in + "scontrol hold name=holdjob; scontrol hold name=holdarray; touch fixed go; " + queue)
+	u.want(3, "consort sweep wait hold")
+	u.want(1, "consort sweep retry hold", "nothing was changed", "consort sweep abort holdarray")
+	u.ok(queue, before)
+
+	u.ok("consort sweep abort holdarray")
+	u.want(1, "consort sweep retry hold", "consort job wait "+held)
+	u.ok(in+"test ! -e ran; scontrol release name=holdjob; consort job wait "+held+
+		"; consort sweep retry hold --wait; echo ran: $(cat ran).", "ran: held.")
 }
 
-// endsOwnPause has a hold that the agent cannot release, because Slurm gives it to the administrator when a task fails.
-func endsOwnPause(u *user) {
-	in := inDir("ownpause")
-	u.ok(in + "consort sbatch -J ahead --name ahead --hold" + failsOnce)
-	u.ok(in + "consort sbatch -J behind --name behind --array=1-2 -d aftercorr:ahead --wrap 'touch ran$SLURM_ARRAY_TASK_ID'")
-	u.untilQueued("behind")
-	u.ok("consort sweep pause behind")
-	u.until("squeue -hr -n behind -o %r | grep -c JobHeld | grep -x 2")
-	u.ok("scontrol release name=ahead")
-	u.until("consort sweep get ahead -o json | jq -e '.counts.failed == 1'")
+// leavesAbortedFollowers ends four followers of a failed array in different ways. Only one runs after the retry.
+func leavesAbortedFollowers(u *user) {
+	in := inDir("aborted")
+	u.ok(in + "consort sbatch -J head --name head --hold --array=1-14 --wrap '[ -e fixed ] || [ $((SLURM_ARRAY_TASK_ID % 2)) = 1 ]'")
+	follower := func(name, options string) string {
+		id := u.ok(in + "consort sbatch --parsable -d afterok:head -J " + name + options + " --wrap 'echo " + name + " >>ran' 2>said")
+		u.untilQueued(name)
+		return id
+	}
+	kept := follower("kept", "")
+	cancelled := follower("cancelled", "")
+	late := follower("late", "")
+	follower("lates", " --name lates --array=1-2")
 
-	u.ok(in + "consort sweep resume behind; touch fixed; consort sweep retry ahead")
-	u.until("squeue -h -t PD -n ahead | grep -q .")
-	u.ok(in + "scontrol release $(squeue -h -t PD -n ahead -o %F); touch go")
-	u.until(in + "test -e ran1 -a -e ran2")
+	// The agent first sees the cancelled job when it also has the reason DependencyNeverSatisfied.
+	u.ok("kill -STOP " + agentPID + "; scontrol release name=head")
+	u.until("squeue -h -n cancelled -o %r | grep -q NeverSatisfied")
+	u.ok("scancel -n cancelled; kill -CONT " + agentPID)
+	for _, job := range []string{kept, cancelled, late} {
+		u.want(3, "consort job wait "+job)
+	}
+	u.want(3, "consort sweep wait lates")
+
+	u.ok(in + "consort job abort " + late + "; consort sweep abort lates; touch fixed; consort sweep retry head")
+	u.until("squeue -h -n head -o %K | grep -qx 2-14:2")
+	u.ok("scontrol release name=head; consort sweep wait head")
+	u.until(in + "grep -q kept ran")
+	u.ok(in+"consort job get -o json "+cancelled+"; consort job get -o json "+late, "!replacedBy")
+	u.ok(in+"! consort sweep wait lates; echo ran: $(cat ran).", "ran: kept.")
+}
+
+// pausesCopies pauses tasks that are jobs of their own. Those that a person holds or waits for keep their ids.
+func pausesCopies(u *user) {
+	const queue = "squeue -h -n copies --sort=i -o %i | xargs"
+	u.ok("mkdir ~/copies; cd ~/copies; consort run --detach --name copies --array 1-3 --sbatch=-Jcopies " +
+		"--sbatch=--begin=now+1hour true")
+	u.until("[ $(" + queue + " | wc -w) = 3 ]")
+	stay := u.ok("cd ~/copies; set -- $(" + queue + `); scontrol hold $1
+		sbatch -J onCopy -d afterany:$2 --wrap true >/dev/null; echo $1 $2`)
+
+	u.ok("consort sweep pause copies")
+	u.until(`[ "$(` + queue + `)" = '` + stay + `' ]`)
+	u.ok("consort sweep resume copies")
+	u.until("[ $(" + queue + " | wc -w) = 3 ]")
+	u.ok(queue+"; squeue -h -n copies,onCopy -o %r; scancel -n onCopy; consort sweep abort copies", stay, "JobHeldUser", "Dependency")
 }
 
 // forgetsJobs makes Slurm forget ended jobs soon, so it must be the last test of its cluster.
@@ -83,36 +99,24 @@ func forgetsJobs(c *cluster, u *user) {
 	c.Run("sed", "-i", "s/^MinJobAge=.*/MinJobAge=10/", c.ConfFile)
 	c.Run("scontrol", "reconfigure")
 	in := inDir("forget")
-	const gate = "until [ -e go ]; do sleep 0.1; done"
-	failed := u.ok(in + "$REAL --parsable --hold --wrap false")
-	passed := u.ok(in + "$REAL --parsable --hold --wrap true")
-	first := u.ok(in + "touch par; consort sbatch --parsable --wrap '" + gate + "' 2>said")
-	submit := func(options, word string) string {
-		return u.ok(in + "consort sbatch --parsable " + options + ",afterok:" + first + " --wrap 'echo " + word + " >>ran' 2>said")
+	failed := u.ok(in + "$REAL --parsable --wrap false")
+	passed := u.ok(in + "$REAL --parsable --wrap true")
+	partly := u.ok(in + "$REAL --parsable --array=1-3 --wrap '[ $SLURM_ARRAY_TASK_ID != 2 ]'")
+	cut := u.ok(in + "$REAL --parsable --hold --array=1-3 --wrap true")
+	u.ok("scancel " + cut + "_3; scontrol release " + cut)
+	for _, id := range []string{failed, passed, partly, cut} {
+		u.until("! scontrol show job " + id)
 	}
-	returned := submit("-d afterok:"+failed, "returned")
-	late := submit("--with par -d afterok:"+failed, "late")
-	allowed := submit("--with par -d afternotok:"+failed+",afterok:"+passed, "allowed")
-	partly := u.ok(in + "$REAL --parsable --hold --array=1-3 --wrap '[ $SLURM_ARRAY_TASK_ID != 2 ]'")
-	u.ok(in + "consort sbatch --name partly --array=1-3 --with par -d aftercorr:" + partly + ",afterok:" + first +
-		" --wrap 'echo $SLURM_ARRAY_TASK_ID >>tasks'; scontrol release " + partly)
-	source := u.ok(in + "consort sbatch --slurm-id --parsable --name source --array=1-2 2>said " +
-		"--wrap '[ $SLURM_ARRAY_TASK_ID = 1 ] || { " + gate + "; false; }'")
-	u.ok("scontrol release " + failed + " " + passed)
-	u.until("! scontrol show job " + partly)
-	u.until("! scontrol show job " + failed + " && ! scontrol show job " + passed + " && ! squeue -hr -t all -o %i | grep -x " + source + "_1")
 
-	// Task 1 gets the condition of its array, so Slurm fails it together with task 2, and Consort submits it again.
-	u.ok(in + "consort sbatch --name same --array=1-2 -d aftercorr:source --wrap 'sleep 2; echo task$SLURM_ARRAY_TASK_ID >>order'")
-	last := u.ok(in + "consort sbatch --parsable -J last -d afterany:same --wrap 'echo last >>order' 2>said")
-	u.untilQueued("last")
-
-	u.ok(in + "touch go")
-	for _, job := range []string{returned, late} {
-		u.want(3, "consort job wait "+job)
-		u.ok("consort job get "+job, "Slurm's job "+failed+" did not complete", "!site-config")
+	// The tasks of an array are submitted after the command has returned, so the agent checks their ids.
+	submit := func(dependency, word string) string {
+		return in + "consort sbatch --wait --array=1 -d " + dependency + " --wrap 'echo " + word + " >>ran'"
 	}
-	u.ok(in+"consort job wait "+allowed+"; echo ran: $(cat ran).", "ran: allowed.")
-	u.ok(in+"consort job wait "+last+"; echo order: $(cat order).", "order: task1 last.")
-	u.ok(in+"! consort sweep wait partly; echo tasks: $(sort tasks).", "tasks: 1 3.")
+	u.want(1, submit("afterok:"+failed, "failed"), "Slurm's job "+failed+" did not complete")
+	u.want(1, submit("afterok:"+cut, "cut"), "cannot be satisfied")
+	u.want(1, submit("afternotok:47119999", "unknown"), "neither Slurm nor its accounting knows")
+	u.ok(submit("afternotok:"+failed+",afterok:"+passed+",afterany:"+cut, "allowed")+"; echo ran: $(cat ran).", "ran: allowed.")
+
+	u.ok(in+"! consort sbatch --wait --array=1-3 -d aftercorr:"+partly+" --wrap 'echo $SLURM_ARRAY_TASK_ID >>tasks'; "+
+		"echo tasks: $(sort tasks).", "tasks: 1 3.")
 }

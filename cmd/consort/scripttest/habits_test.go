@@ -30,6 +30,7 @@ var differences = []struct {
 	{"^array-.*/" + inCopy, `^request Array`, "a Slurm job of its own"},
 	{"^array-step/" + inCopy, `^request Std(Out|Err)=`, "a Slurm job of its own"}, // scontrol does not fill in %3a
 	{"^after", `^variable SLURM_JOB_DEPENDENCY=`, "`SLURM_JOB_DEPENDENCY`"},       // the first job may have ended already
+	{"^after", `^request KillOInInvalidDependent=`, "`--kill-on-invalid-dep`"},
 	{"^singleton-", `^variable SLURM_JOB_DEPENDENCY=`, "after `singleton`"},
 }
 
@@ -69,12 +70,12 @@ func keepsHabits(t *testing.T, c *cluster) {
 	running.Go(func() { t.Run("refusals", c.refusesAtOnce) })
 	if !testenv.SoakTier() {
 		for name, way := range map[string]string{
-			"plain": onCluster, "afterok": withChdir, "array-range": inCopy, "array-step": onCluster,
+			"plain": onCluster, "afterok": withChdir, "array-range": inCopy, "array-step-waits": onCluster,
 		} {
 			running.Go(func() { c.compareHabit(t, readHabits(t, name)[0], []string{way}) })
 		}
 		running.Wait()
-		t.Run("singleton with a priority", c.singletonIgnoresPriority)
+		t.Run("singleton with a priority", c.refusesUrgentSingleton)
 		return
 	}
 
@@ -84,8 +85,8 @@ func keepsHabits(t *testing.T, c *cluster) {
 	running.Wait()
 	t.Run("large jobs", c.queuesLargeJobs)
 	t.Run("order of singletons", c.keepsSingletonsInOrder)
-	t.Run("singleton after waiting jobs", c.singletonAwaitsNamesakes)
-	t.Run("singleton with a priority", c.singletonIgnoresPriority)
+	t.Run("singleton after waiting jobs", c.refusesSingletonAfterNamesakes)
+	t.Run("singleton with a priority", c.refusesUrgentSingleton)
 }
 
 // keepsSingletonsInOrder submits a job whose many files take long to prepare, and then a job without such files.
@@ -103,52 +104,38 @@ func (c *cluster) keepsSingletonsInOrder(t *testing.T) {
 	ada.ok("squeue -h -n ordered --sort=i -o %k", "first\nsecond")
 }
 
-// singletonAwaitsNamesakes submits jobs and arrays that Slurm cannot see yet, under the same name and under others.
-func (c *cluster) singletonAwaitsNamesakes(t *testing.T) {
+// refusesSingletonAfterNamesakes submits jobs and arrays that Slurm cannot see yet, under the same name and under others.
+func (c *cluster) refusesSingletonAfterNamesakes(t *testing.T) {
 	ada := c.ada.in(t)
 	const submit = "cd ~/turns; consort sbatch --wrap true "
 	ada.ok("mkdir ~/turns")
 	idOf := func(options string) string { return ada.ok(submit + options + " --parsable 2>~/turns.said") }
 	held := ada.ok("cd ~/turns; consort run --detach --sbatch=--hold true 2>~/turns.said") // Slurm cannot wait for a copy
 	waiting := ada.ok("export SBATCH_JOB_NAME=fit_z0.5; " + submit + "--parsable 2>/dev/null -d afterok:" + held)
-	other := idOf("-J fit_z0.7 -d afterok:" + held)
-	array := idOf("-J fit_z0.5 --array=1-2 --name turns -d afterok:" + held)
-	otherArray := idOf("-J fit_z0.7 --array=1-2 -d afterok:" + held)
+	array := idOf("-J fit_z0.7 --array=1-2 --name turns -d afterok:" + held)
 
-	first := idOf("-J fit_z0.5 -d singleton")
-	ada.ok("cat ~/turns.said", "waits for "+array+", "+waiting+".")
-	second := idOf("-J fit_z0.5 -d singleton")
-	const show = "consort job get -o json "
-	ada.ok(show+second, "afterany:"+first, "afterany:"+waiting, "afterany:s", "!"+other)
-
-	const tryArray = submit + "--test-only -J fit_z0.7 --array=1-2 -d singleton"
-	advice := "--after afterany:" + otherArray + " --after afterany:" + other
-	ada.ok(tryArray, advice)
-	ada.ok(tryArray+" "+advice, "!cannot wait", "!run one at a time")
-	ada.ok(tryArray+" --max-failures 1 "+advice, "run one at a time")
-	ada.ok(tryArray+" --max-failures 1 --array=1-2%1", "!run one at a time")
-	ada.ok(tryArray+",aftercorr:"+otherArray, advice)
-	ada.ok(submit+"--test-only -J fit_z0.7 -d 'singleton?afterany:1'", advice)
-	ada.ok(tryArray+",afterok:"+otherArray+":"+other, "!cannot wait")
-	ada.ok("cd ~/turns; consort run --dry-run --sbatch=-Jfit_z0.7 --sbatch=-dsingleton --key k true", "another --key and "+advice)
+	ada.want(1, submit+"-J fit_z0.5 -d singleton", "consort job wait "+waiting)
+	ada.want(1, submit+"-J fit_z0.7 --array=1-2 -d singleton", "consort sweep wait "+array)
+	ada.want(1, submit+"-J free -d singleton,afterok:"+held, "Slurm cannot wait for job "+held)
+	ada.want(1, submit+"-J free -d singleton --array=1-2 --max-failures 1", "as jobs of their own")
+	ada.ok(submit + "-J free -d singleton --wait")
 
 	const forPBS = `cd ~/turns; printf '#!/bin/sh\n#SBATCH -J other\n#PBS -N chain\n' | tee step1 >step2; consort sbatch `
 	step := ada.ok(forPBS + "--parsable -d afterok:" + held + " step1 2>/dev/null")
-	ada.ok(forPBS+"--test-only -d singleton step2", "waits for "+step+".")
+	ada.want(1, forPBS+"-d singleton step2", step)
 	const components = `cd ~/turns; printf '#!/bin/sh\n#SBATCH -J ocean\n#SBATCH hetjob\n#SBATCH -J air\n' >coupled; `
 	coupled := ada.ok(components + "consort sbatch --parsable -d afterok:" + held + " coupled 2>/dev/null")
-	ada.ok(submit+"--test-only -J air -d singleton", "waits for "+coupled+".")
-	ada.ok(components+"consort sbatch --test-only -J renamed -d singleton coupled", "!waits for")
+	ada.want(1, submit+"-J air -d singleton", coupled)
 
 	long := idOf("-J " + strings.Repeat("é", 70))
-	ada.ok(show+long, `"`+strings.Repeat("é", 63)+`…"`)
+	ada.ok("consort job get -o json "+long, `"`+strings.Repeat("é", 63)+`…"`)
 
-	ada.ok("consort job abort " + held)
-	ada.until(show + second + " | grep -q COMPLETED")
+	ada.ok("consort job abort " + held + "; ! consort job wait " + waiting)
+	ada.ok(submit + "-J fit_z0.5 -d singleton --wait")
 }
 
-// singletonIgnoresPriority lets jobs wait for their site, where a higher priority would change their order.
-func (c *cluster) singletonIgnoresPriority(t *testing.T) {
+// refusesUrgentSingleton lets jobs wait for their site, where a higher priority would change their order.
+func (c *cluster) refusesUrgentSingleton(t *testing.T) {
 	u := c.laptop.in(t)
 	u.ok(`mkdir ~/urgent; printf '#!/bin/sh\n#SBATCH -J urgent -d singleton\n' >~/urgent/job`)
 	const site = "consort --token " + coordtest.Operator + " site "
@@ -157,17 +144,10 @@ func (c *cluster) singletonIgnoresPriority(t *testing.T) {
 
 	const run = "cd ~/urgent; consort run --detach "
 	first := u.ok(run + "job 2>/dev/null")
-	u.ok(run+"job", "!"+first)
-	u.ok(run+"--priority 5 job", "Because of --dependency=singleton", first)
-
-	like := "consort job submit --priority 5 --like " + first
-	u.ok(like+" --key k", "another --key and", "--after afterany:"+first)
-	copied := u.ok(like + " 2>/dev/null")
-	u.ok("consort job get -o json "+copied, "afterany:"+first)
-
-	u.ok(run + "--array 1-2 --name rows job")
-	labelledAsRow := u.ok("consort job submit --label 'rows 1' --like " + copied + " 2>/dev/null")
-	u.ok("consort job get -o json $("+run+"job 2>/dev/null)", "afterany:"+labelledAsRow)
+	second := u.ok(run + "job 2>/dev/null")
+	u.want(125, run+"--priority 5 job", "cannot wait for the job "+second)
+	u.want(1, "consort job submit --priority 5 --like "+first, "cannot wait for the job "+second)
+	u.want(125, run+"--array 1-2 job", "--dependency=singleton needs a job that enters Slurm's queue at once")
 }
 
 // queuesLargeJobs submits more than the cluster has. All of it must wait in Slurm, where waiting raises the priority.

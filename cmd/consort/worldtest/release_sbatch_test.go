@@ -125,27 +125,22 @@ func (c *slurmChain) resume(w *scriptWork) {
 	w.wantPrinted("xargs <order", fmt.Sprintf("%[1]s_1 %[1]s_2 %[1]s_3 %[2]s", c.array, c.follower))
 }
 
-// withdrawnJob has left Slurm's queue, because the array for which it waits was retried. The agent remembers its id. Slurm
-// would take the agent's cancel for the end of that job.
-type withdrawnJob struct {
-	slurmID string
-}
+// withdrawnJob has left Slurm's queue, because the array for which it waits was retried.
+type withdrawnJob struct{}
 
-func (c *withdrawnJob) store(w *scriptWork) []string {
+func (withdrawnJob) store(w *scriptWork) []string {
 	w.sh("consort sbatch --name retried --array=1-2 task.sh")
 	w.wantRow("retried", "1", uws.Error)
-	c.slurmID = w.sh("consort sbatch --slurm-id --parsable --mem=100M -d afterany:retried --wrap 'echo follower >>ran'")
+	slurmID := w.sh("consort sbatch --slurm-id --parsable --mem=100M -d afterany:retried --wrap 'echo follower >>ran'")
 
 	w.sh("touch mended; consort sweep retry retried")
-	w.waitPrinted("squeue -h -t all -j "+c.slurmID+" -o %T", "CANCELLED")
+	w.waitPrinted("squeue -h -t all -j "+slurmID+" -o %T", "CANCELLED")
 	w.wantRow("retried", "1", uws.Completed)
 	return nil
 }
 
-func (c *withdrawnJob) resume(w *scriptWork) {
-	w.Log(w.sh("! consort sbatch --wait --mem=100M -d afterany:" + c.slurmID + " --wrap 'echo too early >>ran' 2>&1"))
+func (withdrawnJob) resume(w *scriptWork) {
 	w.wantPrinted("touch ran; cat ran", "")
-
 	w.open("retried")
 	w.waitPrinted("cat ran", "follower")
 }

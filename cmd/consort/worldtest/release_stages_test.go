@@ -332,6 +332,9 @@ func (w *takeover) stages() map[uint64]journal.Stage {
 		}
 		w.must(json.Unmarshal([]byte(line[start:]), &change))
 
+		if change.Job != w.id {
+			continue
+		}
 		if change.Gone {
 			delete(stages, change.Epoch)
 		} else {
