@@ -149,7 +149,11 @@ func (s *Service) notesOnRetry(old *state.Sweep, rows int) (notes []string) {
 	var renewed []string
 	_ = s.cfg.State.View(func(v *state.View) error { // the retry works without the note
 		for _, id := range v.Followers(old.Id) {
-			if j, err := v.Job(id); err == nil && j.Owner == old.Owner && j.FailedBy == old.Id && j.FollowsSources() {
+			j, err := v.Job(id)
+			if err != nil || j.Owner != old.Owner || j.FailedBy != old.Id || !j.FollowsSources() {
+				continue
+			}
+			if own, _ := v.Sweep(j.Sweep); !own.GetAborting() {
 				renewed = append(renewed, id)
 			}
 		}

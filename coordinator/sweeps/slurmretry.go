@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/setting"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -88,11 +89,13 @@ func checkFollowers(v *state.View, r *state.Sweep, changed []string) error {
 		if err != nil {
 			return err
 		}
-		if j.Sweep == r.Id || !slices.ContainsFunc(j.LeftToSlurm.Targets(), isOutdated) {
+		targets := j.LeftToSlurm.Targets()
+		i := slices.IndexFunc(targets, isOutdated)
+		if i < 0 {
 			continue
 		}
 		kind, name := "job", j.Id
-		if j.Sweep != "" {
+		if j.Sweep != "" && targets[i].Kind != setting.AfterSameRow { // all its tasks wait for the same
 			sweep, err := v.Sweep(j.Sweep)
 			if err != nil {
 				return err

@@ -204,7 +204,7 @@ func keepsTurnsAfterRetry(u *user) {
 			[ $SLURM_ARRAY_TASK_ID = 2 -o -e fixed ]' --hold -J early
 		consort sbatch --name late --array=1-2 -d aftercorr:early --wrap 'touch ran$SLURM_ARRAY_TASK_ID'
 		scontrol release name=early`)
-	u.until("consort sweep get early -o json | jq -e '.counts.failed == 1'")
+	u.until("consort sweep get late -o json | jq -e '.counts.failed == 1'")
 
 	u.ok(in + "consort sweep retry early; touch go2") // the retry is held
 	u.until(in + "test -e ran2")

@@ -70,7 +70,8 @@ func leavesAbortedFollowers(u *user) {
 	}
 	u.want(3, "consort sweep wait lates")
 
-	u.ok(in + "consort job abort " + late + "; consort sweep abort lates; touch fixed; consort sweep retry head")
+	u.ok(in + "consort job abort " + late + "; consort sweep abort lates; touch fixed; consort sweep retry head",
+		"1 job that had waited")
 	u.until("squeue -h -n head -o %K | grep -qx 2-14:2")
 	u.ok("scontrol release name=head; consort sweep wait head")
 	u.until(in + "grep -q kept ran")
