@@ -239,7 +239,7 @@ func TestArraysShareSmallJobLimit(t *testing.T) {
 			w.rowJobs(name)
 		}
 
-		w.lease(source)
+		w.accept(source, "7")
 		for range 3 {
 			w.Site.TakeLease()
 		}

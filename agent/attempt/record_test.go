@@ -21,7 +21,7 @@ func TestReleasedKeysOfRecord(t *testing.T) {
 		"failure fence final hasLeftJobs hidden hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked " +
 		"manifest " +
 		"manifestSize maxOutput mayRun moveReason nest noArray noReport onlyNode ownBatchJob packages part placement reads ready " +
-		"recall removed restored rule sandbox scratch seedLine slurm start stayRoom umask unobserved uploadNode"
+		"recall removed restored returnReason rule sandbox scratch seedLine slurm start stayRoom umask unobserved uploadNode"
 
 	var keys []string
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[record]()) {

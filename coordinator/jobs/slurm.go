@@ -54,10 +54,9 @@ func (s *Service) leaveToSlurm(v *state.View, f *follower) error {
 	case h.early == nil:
 		f.outlook.condition = condition{}
 		f.outlook.leftToSlurm = h.left
-	case s.cfg.WallClock().Sub(state.Time(f.CreatedUs)) < eagerTime:
-		f.outlook.unsure = true
 	default:
 		f.outlook.polled = true
+		f.outlook.unsure = s.cfg.WallClock().Sub(state.Time(f.CreatedUs)) < eagerTime
 	}
 	return err
 }

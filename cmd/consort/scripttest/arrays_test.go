@@ -254,11 +254,14 @@ func TestLargeArray(t *testing.T) {
 	u.ok(in+"consort sbatch -J large --name large --hold --array=1-5000 --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'", "!not accepted")
 	u.ok(in+"squeue -hr -n large | wc -l; wc -l calls", "5000\n1 calls")
 
+	u.ok(in+"consort sbatch -J next --array=1-1000 -d afterok:large --wrap 'touch next'", "!not accepted")
+	u.until("squeue -hr -n next | wc -l | grep -x 1000")
+
 	u.ok("scontrol release $(squeue -h -n large -o %F)_[1-100]")
 	u.until("consort sweep get large -o json | grep -q '\"completed\": 100'")
 	u.ok("consort sweep abort large")
-	u.until("[ -z \"$(squeue -h -n large)\" ]")
-	u.ok(in+"sort -u ran | wc -l; wc -l ran", "100\n100 ran")
+	u.until("[ -z \"$(squeue -h -n large,next)\" ]")
+	u.ok(in+"test ! -e next; sort -u ran | wc -l; wc -l ran", "100\n100 ran")
 
 	u.ok(in + "consort sbatch -J odd --name odd --hold --array=1-4999:2 --wrap true; consort sweep abort odd")
 	u.until("[ -z \"$(squeue -h -n odd)\" ]")
