@@ -201,11 +201,11 @@ func TestOptionsThatNeedSlurmsQueue(t *testing.T) {
 	withChains(t, func(w *chainWorld) {
 		w.useSlurmQueue()
 		elsewhere := w.draft("probe")
-		waiting := w.submitAfter(elsewhere, "-d afterany:3")
+		waiting := w.submitAfter(elsewhere)
 		ref, _ := w.storeInPlace(0)
 		inSlurm := w.accept(w.submit(ref), "7").Job
 
-		for _, option := range []string{"--hold", "--dependency=singleton", "--dependency=afterok:3"} {
+		for _, option := range []string{"--hold", "--dependency=singleton", "--dependency=afterany:3"} {
 			ref, _ := w.storeInPlace(0, "-J other", option)
 			w.WantWords(w.refused(http.StatusBadRequest, ref, setting.AfterField, elsewhere), option, "cannot wait for job "+elsewhere)
 			w.WantWords(w.refused(http.StatusBadRequest, ref, setting.AfterField, waiting), option, waiting+", which waits in Consort")
@@ -221,6 +221,13 @@ func TestOptionsThatNeedSlurmsQueue(t *testing.T) {
 		ref, _ = w.storeInPlace(0, "-d singleton")
 		w.WantWords(w.refused(http.StatusBadRequest, ref), "consort job wait "+waiting)
 		w.change(waiting, "/phase", "PHASE", "ABORT")
+
+		w.submitArray("early")
+		tasks := w.rowJobs("early")
+		w.lease(tasks[0])
+		w.lease(tasks[1])
+		w.WantWords(w.refused(http.StatusBadRequest, ref), "consort sweep wait early")
+		w.accept(tasks[0], "9_1")
 		w.submit(ref)
 	})
 }

@@ -137,23 +137,34 @@ func (s *Service) findNamesake(v *state.View, j *state.Job, d *definition.Defini
 		}
 	}
 
+	isInSlurm := map[string]bool{} // by sweep: Slurm has a task of its array, and so all that the site has
+	var lacking []*state.Job
 	for other, err := range v.List(state.ListQuery{Owner: j.Owner, Phases: []string{string(uws.Queued)}}) {
 		if err != nil {
 			return "", "", err
 		}
-		// The queue and the agent keep the order of equal jobs. But only a job in a copy needs a slot.
-		staysAhead := !other.Waiting && other.Priority >= j.Priority && (other.ForSlurm || d.OwnSite().InPlace == nil)
-		if other.AttemptOpen || staysAhead || isLater[other.Id] || isLater[other.Sweep] {
+		if isLater[other.Id] || isLater[other.Sweep] || !s.sharesName(d, other.Definition, other.DefinitionVersion) {
 			continue
 		}
-		if !s.sharesName(d, other.Definition, other.DefinitionVersion) {
-			continue
+		id, err := slurmID(v, other)
+		if err != nil {
+			return "", "", err
 		}
+		if id == "" && !staysAhead(other, j.Priority, d) {
+			lacking = append(lacking, other)
+		}
+		if id != "" && other.ForSlurm && other.Sweep != "" {
+			isInSlurm[other.Sweep] = true
+		}
+	}
+	for _, other := range lacking {
 		if other.Sweep == "" {
 			return "job", other.Id, nil
 		}
-		sweep, err := v.Sweep(other.Sweep)
-		return "sweep", sweep.GetName(), err
+		if !isInSlurm[other.Sweep] || !other.AttemptOpen || !other.ForSlurm {
+			sweep, err := v.Sweep(other.Sweep)
+			return "sweep", sweep.GetName(), err
+		}
 	}
 
 	sweeps, err := v.OpenSweeps()
@@ -165,6 +176,18 @@ func (s *Service) findNamesake(v *state.View, j *state.Job, d *definition.Defini
 		return "", "", err
 	}
 	return "sweep", sweeps[i].Name, nil
+}
+
+// staysAhead reports whether a queued job enters Slurm before a new job script. The queue and the agent keep the order of
+// equal jobs. But only a job in a copy needs a slot, and a sweep can take its tasks back.
+func staysAhead(earlier *state.Job, priority int32, d *definition.Definition) bool {
+	if earlier.Sweep != "" || earlier.Waiting {
+		return false
+	}
+	if earlier.AttemptOpen {
+		return true
+	}
+	return earlier.Priority >= priority && (earlier.ForSlurm || d.OwnSite().InPlace == nil)
 }
 
 // sharesName reports whether a stored definition is a job script for the same Slurm, with one of the names of d.

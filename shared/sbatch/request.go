@@ -51,16 +51,14 @@ func (r Request) IsSingleton() bool {
 }
 
 // QueueOption returns an option that keeps its meaning only if the job enters Slurm's queue at once, or "". Before that,
-// nobody could release a hold, later jobs would overtake a singleton, and Slurm could forget how a job has ended.
+// nobody could release a hold, later jobs would overtake a singleton, and an id could lose its meaning.
 func (r Request) QueueOption() string {
 	isHold := func(o Option) bool { return o.Name == "hold" }
 	if slices.ContainsFunc(slices.Concat(r.components()...), isHold) {
 		return "--hold"
 	}
-	for _, c := range r.conditions() {
-		if c.Kind != "afterany" {
-			return "--dependency=" + c.String()
-		}
+	if all := r.conditions(); all != nil {
+		return "--dependency=" + all[0].String()
 	}
 	return ""
 }
@@ -130,7 +128,10 @@ func lastValue(options []Option, name string) (value string) {
 // foreignFlag matches a flag that foreignOptions needs, and its attached value. Flags without a value can precede it.
 var foreignFlag = lazyregexp.New(`^(?:--(job_name|attributes)=?|-[hIVxz]*([JNW]))(.*)`)
 
-// foreignOptions translates the job name and the dependency. sbatch reads #PBS lines only if there is no #BSUB line.
+// pbsHold matches the flag -h of #PBS, also among other flags without a value.
+var pbsHold = lazyregexp.New(`^(--hold$|-[IVxz]*h)`)
+
+// foreignOptions translates the job name, the dependency and the hold. sbatch reads #PBS lines only without #BSUB lines.
 func (h Header) foreignOptions() (options []Option) {
 	words := h.foreignWords("#BSUB")
 	nameFlag := "J"
@@ -140,6 +141,9 @@ func (h Header) foreignOptions() (options []Option) {
 	}
 
 	for i := 0; i < len(words); i++ {
+		if nameFlag == "N" && pbsHold.MatchString(words[i]) {
+			options = append(options, Option{Name: "hold"})
+		}
 		m := foreignFlag.FindStringSubmatch(words[i])
 		if m == nil {
 			continue

@@ -81,15 +81,16 @@ func TestJobNames(t *testing.T) {
 func TestOptionsOfQueue(t *testing.T) {
 	const singleton, none = "true --dependency=singleton", "false "
 	for _, c := range []struct{ script, arguments, want string }{
-		{"#SBATCH -d afterany:1,SINGLETON", "", singleton},
+		{"#SBATCH -d afterany:1,SINGLETON", "", "true --dependency=afterany:1"},
 		{"#SBATCH -d singleton?afterok:1", "", singleton},
 		{"#SBATCH -d singleton", "-d afterok:1", "false --dependency=afterok:1"},
 		{"#SBATCH -d singleton\n#SBATCH hetjob\n#SBATCH -d afterany:1", "", singleton},
-		{"#SBATCH -n 1\n#SBATCH hetjob\n#SBATCH -d singleton", "-d afterany:1", none},
+		{"#SBATCH -n 1\n#SBATCH hetjob\n#SBATCH -d singleton", "-d afterany:1", "false --dependency=afterany:1"},
 		{"", "-n1 : -d singleton", singleton},
 		{"#PBS -W depend=singleton", "", singleton},
 		{"#PBS -W depend=singleton", "--ignore-pbs", none},
 		{"#SBATCH -H", "", "false --hold"},
+		{"#PBS -Vh", "", "false --hold"},
 	} {
 		r := newRequest(c.script, "", c.arguments)
 		if got := fmt.Sprint(r.IsSingleton(), " ", r.QueueOption()); got != c.want {
