@@ -160,6 +160,29 @@ func TestJobThatSlurmGaveUpIsNotSubmittedAgain(t *testing.T) {
 	})
 }
 
+func TestNothingStartsAfterJobThatNeverRan(t *testing.T) {
+	withChains(t, func(w *chainWorld) {
+		w.useSlurmQueue()
+		rows := w.acceptArray("reduce", "7")
+		w.fail(rows[0])
+		w.fail(rows[1])
+		skipped := w.submitAfter("reduce")
+		w.submitArray("stack", "reduce")
+
+		var followers []string
+		for _, after := range []string{"afterany:" + skipped, "afternotok:stack", "after:stack_1"} {
+			job := w.submitAfter(after)
+			w.waitError(job, "has not run, because its own dependency has failed")
+			followers = append(followers, job)
+		}
+
+		w.must(w.retryArray("reduce"))
+		for _, job := range followers {
+			w.successor(job)
+		}
+	})
+}
+
 func TestAbortEndsChainOfFailedJob(t *testing.T) {
 	withChains(t, func(w *chainWorld) {
 		w.useSlurmQueue()

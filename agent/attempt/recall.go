@@ -141,23 +141,36 @@ func (a *Attempt) continueRecall(ctx context.Context) error {
 	return a.cancelAndReturn(ctx)
 }
 
-// staysInSlurm refuses the recall of a job script that a person holds or has cancelled, or for which another job waits.
+// staysInSlurm ends the recall of a job script that a person holds or has cancelled, or for which another job waits.
 func (a *Attempt) staysInSlurm(ctx context.Context) (bool, error) {
-	if a.record().Slurm == nil || a.record().BatchID == "" {
+	r := a.record()
+	if r.Slurm == nil || r.BatchID == "" || r.End != nil {
 		return false, nil
 	}
 	now, err := a.batchJob().AskStanding(ctx)
 	if err != nil {
 		return false, err
 	}
-	isCancelledByOther := now.IsGone && a.record().Recall == recallBegun // the agent's own cancel comes later
-	if !now.IsHeld && !now.IsAwaited && !isCancelledByOther {
+
+	wasVain := r.ReturnReason == siteapi.NeverSatisfied
+	next := recallRefused
+	switch {
+	case now.IsGone && r.Recall == recallBlocked && !wasVain: // the agent has cancelled it before its restart
 		return false, nil
+	case now.IsGone: // a person may have cancelled it, so it must not run again
+	case now.IsVain, !wasVain && !now.IsHeld && !now.IsAwaited:
+		return false, nil
+	case wasVain: // it is cancelled when that has become harmless again
+		next = recallNone
 	}
+
 	if err := batch.ReleaseStart(a.job.Dir.Meta()); err != nil {
 		return false, err
 	}
-	return true, a.saveRecall(recallRefused)
+	a.mu.Lock()
+	a.isRecalled = false
+	a.mu.Unlock()
+	return true, a.saveRecall(next)
 }
 
 func (a *Attempt) saveRecall(state recallState) error {

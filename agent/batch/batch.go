@@ -206,7 +206,7 @@ type Status struct {
 	// changes of the clock. It is 0 before the start, after the end, and if it is not known.
 	Ran time.Duration
 
-	WaitsInVain bool // one of its dependencies can never be satisfied
+	WaitsInVain bool // it can never start, and its cancel would start no other job
 	IsAwaited   bool // another job of the account waits for it, by its id or as a singleton
 
 	Dir       string        // its working directory; may be empty

@@ -119,8 +119,9 @@ func (t targets) idOf(source string) (string, error) {
 		if !isJustAccepted && j.submitted && !j.verdict.Record.Ended && t.lastQuery.Before(j.since) {
 			return "", errEarly
 		}
-		if j.evidence.cancelled && j.spec.Job == source { // Slurm keeps no record of a cancelled task
-			return "", fmt.Errorf("%w: job %s is being cancelled", ErrCannotWait, source)
+		isCancelled := j.evidence.cancelled && j.spec.Job == source // Slurm keeps no record of a cancelled task
+		if isCancelled || j.evidence.waitsInVain {
+			return "", fmt.Errorf("%w: job %s is being cancelled", ErrCannotWait, j.spec.Job)
 		}
 		if j.ref.ID == "" || !isJustAccepted && j.evidence.status.State == "" {
 			return "", fmt.Errorf("%w: Slurm does not list job %s any more", ErrCannotWait, j.spec.Job)

@@ -244,8 +244,8 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 		j.cancelAt = time.Time{}
 	}
 	e.waitsAgain = isRequeued && e.isScript
-	if e.isScript && e.status.WaitsInVain && e.started == nil {
-		e.waitsInVain = true
+	if e.isScript && e.status.State.waits() && e.started == nil {
+		e.waitsInVain = e.status.WaitsInVain
 	}
 	if e.isScript && e.status.State == Stuck { // its owner sees the reason, and can correct the job
 		e.status.State = Queued

@@ -36,10 +36,11 @@ func (j *Job) Withdraw() {
 	j.Cancel()
 }
 
-// Standing says what a person has done with a job script in Slurm, which a withdrawal would undo.
+// Standing is what decides whether a job script may leave the queue.
 type Standing struct {
 	IsGone    bool // it does not wait any more, for example after scancel
 	IsHeld    bool
+	IsVain    bool // as Status.WaitsInVain
 	IsAwaited bool // another job waits for it, and would take the cancel for its end
 }
 
@@ -54,7 +55,7 @@ func (j *Job) AskStanding(ctx context.Context) (Standing, error) {
 	if !s.State.waits() {
 		return Standing{IsGone: true}, nil
 	}
-	return Standing{IsHeld: s.State == Held, IsAwaited: s.IsAwaited && !j.evidence.waitsInVain}, nil
+	return Standing{IsHeld: s.State == Held, IsVain: s.WaitsInVain, IsAwaited: s.IsAwaited}, nil
 }
 
 // noteInterruption notes that the caller of Submit has stopped waiting.

@@ -21,6 +21,7 @@ type standing struct {
 	hasStarted bool
 	hasEnded   bool   // and no site runs it any more, so the next job can use its directory
 	fault      string // why it has ended without completing; it follows the target's name
+	isSkipped  bool   // it, or one of its rows, has never started, because its own dependency has failed
 	unknown    string // why nothing can be said about it; likewise
 	advice     string // as in condition
 	polled     bool   // as in condition
@@ -28,16 +29,16 @@ type standing struct {
 
 const stillStopping = "; an aborted job has not stopped at its site yet"
 
-// addDependencies adds the dependencies of a job of p to the outlook of its inputs.
-func (s *Service) addDependencies(v *state.View, p auth.Principal, after *command.After, o *outlook) error {
-	o.after = proto.CloneOf(after)
+// addDependencies adds the dependencies of a job to the outlook of its inputs.
+func (s *Service) addDependencies(v *state.View, f *follower, o *outlook) error {
+	o.after = proto.CloneOf(f.spec.After)
 	if o.failure != "" {
 		return nil
 	}
 
 	var pending []condition
 	for _, alternatives := range o.after.GetAll() {
-		c, err := s.conditionOfAny(v, p, alternatives.Any)
+		c, err := s.conditionOfAny(v, f, alternatives.Any)
 		if err != nil || c.failure != "" {
 			o.condition = c
 			return err
@@ -62,13 +63,16 @@ func (s *Service) addDependencies(v *state.View, p auth.Principal, after *comman
 }
 
 // conditionOfAny is ready if one dependency holds, and has a failure if none can.
-func (s *Service) conditionOfAny(v *state.View, p auth.Principal, alternatives []*command.Dependency) (condition, error) {
+func (s *Service) conditionOfAny(v *state.View, f *follower, alternatives []*command.Dependency) (condition, error) {
 	var waiting, failed condition
 	var awaited []string
 	for _, d := range alternatives {
-		now, err := s.standingOf(v, p, d)
+		now, err := s.standingOf(v, f.owner, d)
 		if err != nil {
 			return condition{}, err
+		}
+		if now.isSkipped && d.Kind != setting.AfterOK && d.Kind != setting.AfterSameRow && s.isForSbatch(f.Job) {
+			now.unknown = "has not run, because its own dependency has failed" // under sbatch, it would still wait
 		}
 		switch c := now.conditionFor(d); {
 		case c.failure != "":
@@ -189,6 +193,7 @@ func (s *Service) standingOfJob(v *state.View, p auth.Principal, d *command.Depe
 		return deletedTarget, nil
 	default:
 		now.fault = "did not complete (it is " + j.Phase + ")"
+		now.isSkipped = isSkipped(j)
 	}
 	return now, nil
 }
@@ -201,11 +206,12 @@ func standingOfRow(v *state.View, sweep *state.Sweep, index uint32) (standing, e
 	if phase := uws.Phase(row.Phase); !phase.Final() {
 		return standing{hasStarted: phase == uws.Executing || phase == uws.Suspended}, nil
 	}
-	if isStopping, err := isRowStopping(v, row); isStopping || err != nil {
+	j, err := unfinishedJob(v, row)
+	if j.GetAttemptOpen() || err != nil {
 		return standing{hasStarted: true, advice: stillStopping}, err
 	}
 
-	now := standing{hasStarted: true, hasEnded: true}
+	now := standing{hasStarted: true, hasEnded: true, isSkipped: isSkipped(j)}
 	if why := whyRowIsMissing(row); why != "" {
 		now.fault = "did not complete (it is " + why + ")"
 	}
@@ -231,20 +237,22 @@ func standingOfSweep(v *state.View, sweep *state.Sweep) (standing, error) {
 		return standing{}, err
 	}
 	for _, row := range rows {
-		if isStopping, err := isRowStopping(v, row); isStopping || err != nil {
+		j, err := unfinishedJob(v, row)
+		if j.GetAttemptOpen() || err != nil {
 			return standing{hasStarted: true, advice: stillStopping, polled: true}, err
 		}
+		now.isSkipped = now.isSkipped || isSkipped(j)
 	}
 	now.fault = fmt.Sprintf("has completed only %d of %d rows; run the others again with consort sweep retry %s",
 		completed, sweep.Rows, sweep.Name)
 	return now, nil
 }
 
-// isRowStopping reports whether a site still has a job of a row that has ended.
-func isRowStopping(v *state.View, row *state.SweepRow) (bool, error) {
+// unfinishedJob returns the job of a row that has ended without completing, or nil. Its site may still have it.
+func unfinishedJob(v *state.View, row *state.SweepRow) (*state.Job, error) {
 	if uws.Phase(row.Phase) == uws.Completed {
-		return false, nil
+		return nil, nil
 	}
 	j, err := v.JobOrDeleted(cmp.Or(row.Job, row.Earlier))
-	return j.GetAttemptOpen(), ignoreNotFound(err)
+	return j, ignoreNotFound(err)
 }

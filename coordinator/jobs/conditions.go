@@ -48,7 +48,7 @@ func (s *Service) outlookOf(v *state.View, f *follower, inputs []*command.Input)
 	if err != nil {
 		return nil, err
 	}
-	return o, s.addDependencies(v, f.owner, f.spec.After, o)
+	return o, s.addDependencies(v, f, o)
 }
 
 func (s *Service) outlookOfInputs(v *state.View, p auth.Principal, inputs []*command.Input) (*outlook, error) {

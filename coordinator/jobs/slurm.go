@@ -188,6 +188,17 @@ func (h *handOver) runsHere(name, version string) (bool, error) {
 	return err == nil && d.OwnSite().Name == h.site, err
 }
 
+// isForSbatch reports whether a job is a job script for its owner's Slurm.
+func (s *Service) isForSbatch(j *state.Job) bool {
+	d, err := s.cfg.Definitions.OfJob(j.Definition, j.DefinitionVersion)
+	return err == nil && d.IsLeftToSlurm() // without its definition, no job starts
+}
+
+// isSkipped reports whether a job has ended because of its dependency. j may be nil.
+func isSkipped(j *state.Job) bool {
+	return j.GetFailedBy() != "" || j.GetStartedUs() == 0 && strings.Contains(j.GetFailure().GetMessage(), siteapi.NeverSatisfied)
+}
+
 // checkGivenUp fails a job that Slurm has given up, although its dependencies hold here: a dependency on an id of Slurm
 // has failed, or Slurm has forgotten a task. Only a retry of a target submits such a job again.
 func checkGivenUp(v *state.View, f *follower) error {

@@ -90,7 +90,7 @@ func hidesReasons(out string) bool {
 	return false
 }
 
-// addReasonsOfTasks updates the waiting tasks in a list by the output of squeue --array.
+// addReasonsOfTasks updates the waiting jobs in a list by the output of squeue --array.
 func addReasonsOfTasks(list []batch.Status, out string) {
 	details := parseQueue(out)
 	markWaits(details, out)
@@ -100,7 +100,7 @@ func addReasonsOfTasks(list []batch.Status, out string) {
 	}
 
 	for i, task := range list {
-		if !isWaiting(task.State) || !strings.Contains(task.ID, "_") {
+		if !isWaiting(task.State) {
 			continue
 		}
 		own, isListed := byID[task.ID]
@@ -108,43 +108,6 @@ func addReasonsOfTasks(list []batch.Status, out string) {
 			list[i] = own
 		} else {
 			list[i].WaitsInVain = false // a later answer shows that
-		}
-	}
-}
-
-// waitFields are a record of squeue. The spare fields make six.
-var waitFields = []string{"JobArrayID", "State", "Name", "PriorityLong", "Dependency", "State"}
-
-// markWaits adds who waits for whom to a list, by the output of squeue. It also finds the holds that have no reason:
-// Slurm replaces that of a held job when one of its dependencies fails.
-func markWaits(list []batch.Status, out string) {
-	all := records(out, len(waitFields))
-	isHeld := map[string]bool{}
-	isAwaited := map[string]bool{} // by id
-	hasSingleton := map[string]bool{}
-	for _, f := range all {
-		if f[1] != "PENDING" {
-			continue
-		}
-		leader, _ := leaderID(f[0])
-		for _, id := range idsOfLine(leader) {
-			isHeld[id] = isHeld[id] || f[3] == "0"
-		}
-		for _, c := range sbatch.Conditions(f[4]) {
-			isAwaited[c.ID] = true
-			hasSingleton[f[2]] = hasSingleton[f[2]] || c.Kind == "singleton"
-		}
-	}
-	for _, f := range all {
-		leader, _ := leaderID(f[0])
-		isAwaited[leader] = isAwaited[leader] || hasSingleton[f[2]]
-	}
-
-	for i, job := range list {
-		list[i].IsAwaited = isAwaited[job.ID]
-		if job.WaitsInVain && isHeld[job.ID] {
-			list[i].WaitsInVain = false
-			list[i].State = batch.Held
 		}
 	}
 }

@@ -19,6 +19,10 @@ func line(id, name, state, reason, priority, dependency string) string {
 
 func TestQueueListsEveryTask(t *testing.T) {
 	waiting := func(id, reason string) string { return line(id, "consort-a", "PENDING", reason, "9", "(null)") }
+	behind := func(id, dependency string) string {
+		return line(id, "consort-a", "PENDING", "Dependency", "9", dependency)
+	}
+	vain := waiting("1", neverSatisfied)
 	for _, c := range []struct{ name, plain, byTask, want string }{
 		{name: "steps", plain: waiting("4_[0-6:3%2]", "Resources"), want: "4_0 4_3 4_6"},
 		{name: "list", plain: waiting("4_[1-2,7]", "JobHeldUser"), want: "4_1:held 4_2:held 4_7:held"},
@@ -37,8 +41,23 @@ func TestQueueListsEveryTask(t *testing.T) {
 		{name: "not the agent's", plain: line("4_[1-2]", "own", "PENDING", "Resources,JobHeldUser", "9", ""), want: "4_1 4_2"},
 		{name: "held in vain", plain: line("5", "a", "PENDING", neverSatisfied, "0", "afterok:3(failed)"), want: "5:held"},
 		{name: "cancelled in vain", plain: line("5", "a", "CANCELLED", neverSatisfied, "9", "afterok:3(failed)"), want: "5"},
+		{name: "behind a failure", plain: vain + behind("2", "afterok:1"), want: "1:vain:awaited 2"},
 		{
-			name: "awaited", want: "1:awaited 2 3:awaited 4:awaited",
+			name: "last one first", want: "1:awaited 2:awaited 3:vain",
+			plain: vain + behind("2", "afternotok:1") + behind("3", "afterany:2"),
+		},
+		{name: "with a choice", plain: vain + behind("2", "afterany:1?afterok:9"), want: "1:awaited 2"},
+		{name: "before a singleton", plain: vain + behind("2", "singleton"), want: "1:awaited 2"},
+		{
+			name: "behind one task", plain: waiting("4_2", neverSatisfied) + behind("5", "afterany:4_*"),
+			want: "4_2 5:vain",
+		},
+		{
+			name: "behind a plain job", want: "1:awaited 2",
+			plain: line("1", "own", "PENDING", neverSatisfied, "9", "") + behind("2", "afterany:1"),
+		},
+		{
+			name: "awaited", want: "1:awaited 2 3:awaited 4",
 			plain: waiting("1", "Resources") + line("2", "b", "PENDING", "Dependency", "9", "afterany:1(unfulfilled)") +
 				line("3", "c", "PENDING", "Resources", "9", "(null)") +
 				line("4", "c", "PENDING", "Dependency", "9", "singleton(unfulfilled)"),
@@ -49,9 +68,9 @@ func TestQueueListsEveryTask(t *testing.T) {
 			var got []string
 			for _, s := range list {
 				text := s.ID
-				for mark, isSet := range map[string]bool{"held": s.State == batch.Held, "vain": s.WaitsInVain, "awaited": s.IsAwaited} {
+				for i, isSet := range []bool{s.State == batch.Held, s.WaitsInVain, s.IsAwaited} {
 					if isSet {
-						text += ":" + mark
+						text += []string{":held", ":vain", ":awaited"}[i]
 					}
 				}
 				got = append(got, text)

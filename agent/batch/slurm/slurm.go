@@ -12,7 +12,7 @@
 //   - advise.go: the setting with which Slurm takes a job that it has refused
 //   - array.go: job arrays and the ids of their members
 //   - avoid.go: nodes that jobs must not get
-//   - queue.go: how the queue is read
+//   - queue.go: how the queue is read; waits.go: who waits for whom in it
 //   - parse.go: the output of squeue and sacct
 //   - preempt.go: jobs that fail because they are about to be preempted
 //   - check.go: problems that an administrator can correct

@@ -30,13 +30,13 @@ func keepsQueue(t *testing.T, c *cluster) {
 		"retry": retriesArray, "pause": pausesArray, "chain": retriesDownChain, "mail": mailsLikeSlurm,
 		"ids": printsSlurmIDs, "cancel": cancelsLikeSlurm, "fallback": submitsTasksAlone, "rows": followsSameRows,
 		"files": placesFilesInTurn, "requeue": refusesRequeuedTask, "again": replacesRunningArray,
-		"turns": keepsTurnsAfterRetry, "awaited": abortsAwaitedTask, "copies": pausesCopies,
+		"turns": keepsTurnsAfterRetry, "awaited": abortsAwaitedTask, "copies": pausesCopies, "skipped": startsNothingAfterSkippedJob,
 		"hold": keepsHoldAtRetry, "left": keepsCopyForLeftJob,
 	} {
 		running.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				testenv.SoakExcept(t, name, "retry", "pause", "chain", "mail", "ids", "fallback", "again", "awaited", "hold", "left",
-					"copies")
+					"copies", "skipped")
 				test(c.ada.in(t))
 			})
 		})

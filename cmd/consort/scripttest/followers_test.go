@@ -47,7 +47,7 @@ func keepsHoldAtRetry(u *user) {
 		"; consort sweep retry hold --wait; echo ran: $(cat ran).", "ran: held.")
 }
 
-// leavesAbortedFollowers ends four followers of a failed array in different ways. Only one runs after the retry.
+// leavesAbortedFollowers ends five followers of a failed array in different ways. Only one runs after the retry.
 func leavesAbortedFollowers(u *user) {
 	in := inDir("aborted")
 	u.ok(in + "consort sbatch -J head --name head --hold --array=1-14 --wrap '[ -e fixed ] || [ $((SLURM_ARRAY_TASK_ID % 2)) = 1 ]'")
@@ -61,22 +61,49 @@ func leavesAbortedFollowers(u *user) {
 	late := follower("late", "")
 	follower("lates", " --name lates --array=1-2")
 
+	follower("paused", " --name paused --array=1-2")
+
 	// The agent first sees the cancelled job when it also has the reason DependencyNeverSatisfied.
 	u.ok("kill -STOP " + agentPID + "; scontrol release name=head")
 	u.until("squeue -h -n cancelled -o %r | grep -q NeverSatisfied")
-	u.ok("scancel -n cancelled; kill -CONT " + agentPID)
+	u.ok("scancel -n cancelled; consort sweep pause paused; kill -CONT " + agentPID)
 	for _, job := range []string{kept, cancelled, late} {
 		u.want(3, "consort job wait "+job)
 	}
 	u.want(3, "consort sweep wait lates")
+	u.ok("consort sweep abort paused")
 
-	u.ok(in + "consort job abort " + late + "; consort sweep abort lates; touch fixed; consort sweep retry head",
+	u.ok(in+"consort job abort "+late+"; consort sweep abort lates; touch fixed; consort sweep retry head",
 		"1 job that had waited")
 	u.until("squeue -h -n head -o %K | grep -qx 2-14:2")
 	u.ok("scontrol release name=head; consort sweep wait head")
 	u.until(in + "grep -q kept ran")
 	u.ok(in+"consort job get -o json "+cancelled+"; consort job get -o json "+late, "!replacedBy")
 	u.ok(in+"! consort sweep wait lates; echo ran: $(cat ran).", "ran: kept.")
+}
+
+// startsNothingAfterSkippedJob has jobs that wait for the end of a job whose dependency fails. sbatch starts none of them.
+func startsNothingAfterSkippedJob(u *user) {
+	in := inDir("skipped")
+	submit := func(name, dependency string) string {
+		id := u.ok(in + "consort sbatch --parsable -J " + name + " -d " + dependency + " --wrap 'echo " + name + " >>ran' 2>said")
+		u.untilQueued(name)
+		return id
+	}
+	u.ok(in + "consort sbatch -J source --name source --hold --array=1 --wrap 'test -e fixed'")
+	step := submit("step", "afterok:source")
+	cleanup := submit("cleanup", "afterany:"+step)
+	submit("named", "afterok:source")
+	u.ok(in + "$REAL -J handler -d afternotok:$(squeue -h -n named -o %i) --wrap 'echo handler >>ran'; scontrol release name=source")
+
+	u.want(3, "consort job wait "+cleanup)
+	u.ok("consort job get "+cleanup+"; squeue -h -n named,handler -o %j:%r", "has not run, because its own dependency",
+		"named:DependencyNeverSatisfied", "handler:Dependency")
+	u.ok(in + "test ! -e ran; scancel -n handler")
+	u.until(in + "touch fixed; consort sweep retry source")
+	u.untilQueued("source")
+	u.ok("scontrol release name=source")
+	u.until(in + "[ \"$(grep -v named ran | xargs)\" = 'step cleanup' ]")
 }
 
 // pausesCopies pauses tasks that are jobs of their own. Those that a person holds or waits for keep their ids.
