@@ -172,9 +172,14 @@ func TestNothingStartsAfterJobThatNeverRan(t *testing.T) {
 		var followers []string
 		for _, after := range []string{"afterany:" + skipped, "afternotok:stack", "after:stack_1"} {
 			job := w.submitAfter(after)
-			w.waitError(job, "has not run, because its own dependency has failed")
+			w.waitError(job, "has never run")
 			followers = append(followers, job)
 		}
+
+		ref, _ := w.storeInPlace(0)
+		refused := w.submit(ref)
+		w.fail(refused)
+		w.waitError(w.submitAfter("afterany:"+refused), "has never run")
 
 		w.must(w.retryArray("reduce"))
 		for _, job := range followers {

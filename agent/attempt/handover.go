@@ -72,7 +72,7 @@ func (a *Attempt) giveBack(ctx context.Context, why error) error {
 	return wake.Await(ctx, nil)
 }
 
-var errNeverSatisfied = errors.New(siteapi.NeverSatisfied)
+var errNeverSatisfied = errors.New(siteapi.NeverSatisfied) //lint:ignore ST1005 a name
 
 // endVainWait ends the wait of a job script that Slurm will never start. Only the coordinators can judge a dependency on
 // their own jobs, and can run the job after a retry of these.

@@ -32,7 +32,8 @@ type handOver struct {
 	arrays    map[string]*taskArray         // by name
 	completed map[string]time.Time          // by the ids of jobs: when their scripts have succeeded lately
 
-	listWanted time.Time // a query of the queue is needed after this time, also without jobs
+	listWanted  time.Time // a query of the queue is needed after this time, also without jobs
+	cancelsFrom time.Time // see gatherCancels
 }
 
 func newHandOver() handOver {

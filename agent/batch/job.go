@@ -183,6 +183,7 @@ func (j *Job) Cancel() {
 	j.tracker.mu.Lock()
 	if !j.evidence.cancelled {
 		j.earlyQueries = maxEarlyQueries
+		j.gatherCancels()
 	}
 	j.evidence.cancelled, j.submitted = true, true
 	j.tracker.mu.Unlock()

@@ -221,6 +221,19 @@ func (t *Tracker) checkEarlierArrays(ready []*submission) (maySubmit bool) {
 	return true
 }
 
+// cancelGather is the time in which the aborts of all tasks of a small array arrive.
+const cancelGather = 300 * time.Millisecond
+
+// gatherCancels postpones the cancel of a task, so that an aborted array is cancelled as a whole. The caller holds mu.
+func (j *Job) gatherCancels() {
+	t := j.tracker
+	isTask := j.spec.JobScript != nil && j.spec.JobScript.Task != ""
+	if isTask && time.Since(t.handed.cancelsFrom) > cancelGap {
+		t.handed.cancelsFrom = time.Now().Add(cancelGather)
+		time.AfterFunc(cancelGather, func() { wake.Up(t.queryWanted) })
+	}
+}
+
 // steering is a change of an array in Slurm.
 type steering struct {
 	name, id string

@@ -76,6 +76,9 @@ func (j *Job) needsEarlyQuery() bool {
 
 // needsCancel reports whether the next cancel command is to include the job. The caller holds mu.
 func (j *Job) needsCancel() bool {
+	if j.evidence.isScript && time.Now().Before(j.tracker.handed.cancelsFrom) {
+		return false
+	}
 	return j.evidence.mustEnd() && !j.verdict.Record.Ended && len(j.live) > 0 && !time.Now().Before(j.cancelAt)
 }
 

@@ -21,7 +21,7 @@ type standing struct {
 	hasStarted bool
 	hasEnded   bool   // and no site runs it any more, so the next job can use its directory
 	fault      string // why it has ended without completing; it follows the target's name
-	isSkipped  bool   // it, or one of its rows, has never started, because its own dependency has failed
+	isSkipped  bool   // it, or one of its rows, has never run; see Service.isSkipped
 	unknown    string // why nothing can be said about it; likewise
 	advice     string // as in condition
 	polled     bool   // as in condition
@@ -72,7 +72,7 @@ func (s *Service) conditionOfAny(v *state.View, f *follower, alternatives []*com
 			return condition{}, err
 		}
 		if now.isSkipped && d.Kind != setting.AfterOK && d.Kind != setting.AfterSameRow && s.isForSbatch(f.Job) {
-			now.unknown = "has not run, because its own dependency has failed" // under sbatch, it would still wait
+			now.unknown = "has never run" // under sbatch, it would not have ended
 		}
 		switch c := now.conditionFor(d); {
 		case c.failure != "":
@@ -159,9 +159,9 @@ func (s *Service) standingOf(v *state.View, p auth.Principal, d *command.Depende
 	case !s.mayReadSweep(p, sweep):
 		return unsharedTarget, nil
 	case d.RowIndex != nil:
-		return standingOfRow(v, sweep, *d.RowIndex)
+		return s.standingOfRow(v, sweep, *d.RowIndex)
 	}
-	return standingOfSweep(v, sweep)
+	return s.standingOfSweep(v, sweep)
 }
 
 // standingOfJob changes d to name the new job, if its job was replaced.
@@ -193,12 +193,12 @@ func (s *Service) standingOfJob(v *state.View, p auth.Principal, d *command.Depe
 		return deletedTarget, nil
 	default:
 		now.fault = "did not complete (it is " + j.Phase + ")"
-		now.isSkipped = isSkipped(j)
+		now.isSkipped = s.isSkipped(v, j)
 	}
 	return now, nil
 }
 
-func standingOfRow(v *state.View, sweep *state.Sweep, index uint32) (standing, error) {
+func (s *Service) standingOfRow(v *state.View, sweep *state.Sweep, index uint32) (standing, error) {
 	row, err := v.Row(sweep.Id, index)
 	if err != nil || row.Phase == "" {
 		return standing{advice: stoppedAdvice(sweep)}, ignoreNotFound(err)
@@ -211,14 +211,14 @@ func standingOfRow(v *state.View, sweep *state.Sweep, index uint32) (standing, e
 		return standing{hasStarted: true, advice: stillStopping}, err
 	}
 
-	now := standing{hasStarted: true, hasEnded: true, isSkipped: isSkipped(j)}
+	now := standing{hasStarted: true, hasEnded: true, isSkipped: s.isSkipped(v, j)}
 	if why := whyRowIsMissing(row); why != "" {
 		now.fault = "did not complete (it is " + why + ")"
 	}
 	return now, nil
 }
 
-func standingOfSweep(v *state.View, sweep *state.Sweep) (standing, error) {
+func (s *Service) standingOfSweep(v *state.View, sweep *state.Sweep) (standing, error) {
 	if !sweep.HasEnded() {
 		return standing{hasStarted: sweep.WithoutJob()+sweep.Counts.GetQueued() == 0, advice: stoppedAdvice(sweep)}, nil
 	}
@@ -241,7 +241,7 @@ func standingOfSweep(v *state.View, sweep *state.Sweep) (standing, error) {
 		if j.GetAttemptOpen() || err != nil {
 			return standing{hasStarted: true, advice: stillStopping, polled: true}, err
 		}
-		now.isSkipped = now.isSkipped || isSkipped(j)
+		now.isSkipped = now.isSkipped || s.isSkipped(v, j)
 	}
 	now.fault = fmt.Sprintf("has completed only %d of %d rows; run the others again with consort sweep retry %s",
 		completed, sweep.Rows, sweep.Name)

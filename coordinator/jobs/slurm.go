@@ -194,9 +194,17 @@ func (s *Service) isForSbatch(j *state.Job) bool {
 	return err == nil && d.IsLeftToSlurm() // without its definition, no job starts
 }
 
-// isSkipped reports whether a job has ended because of its dependency. j may be nil.
-func isSkipped(j *state.Job) bool {
-	return j.GetFailedBy() != "" || j.GetStartedUs() == 0 && strings.Contains(j.GetFailure().GetMessage(), siteapi.NeverSatisfied)
+// isSkipped reports whether a job has ended because of its dependency, or is a job script that has failed before Slurm
+// accepted it. j may be nil.
+func (s *Service) isSkipped(v *state.View, j *state.Job) bool {
+	if j.GetFailedBy() != "" {
+		return true
+	}
+	if j.GetFailure() == nil || j.StartedUs > 0 || !s.isForSbatch(j) {
+		return false
+	}
+	id, _ := slurmID(v, j) // in doubt, nothing starts
+	return id == "" || strings.Contains(j.Failure.Message, siteapi.NeverSatisfied)
 }
 
 // checkGivenUp fails a job that Slurm has given up, although its dependencies hold here: a dependency on an id of Slurm

@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,9 +103,9 @@ func checkFollowers(v *state.View, r *state.Sweep, changed []string) error {
 			}
 			kind, name = "sweep", sweep.Name
 		}
-		return fmt.Errorf("%w: nothing was changed, because the %s %s is in Slurm's queue, and would not wait for the new "+
-			"tasks. %s. If it ends because its dependency has failed, it runs after the new tasks. While you hold it, it "+
-			"does not end", command.ErrInvalid, kind, name, waitOrAbort(kind, name))
+		return fmt.Errorf("%w: nothing was changed, because the %s %s is in Slurm's queue (%s), and would not wait for "+
+			"the new tasks. %s. If it ends because its dependency has failed, it runs after the new tasks. While you "+
+			"hold it, it does not end", command.ErrInvalid, kind, name, cmp.Or(j.Reason, "just submitted"), waitOrAbort(kind, name))
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package slurm
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -80,8 +81,7 @@ func (s *System) knownJobs(ctx context.Context, conditions []sbatch.Condition) (
 	isKnown := map[string]bool{}
 	for word := range strings.FieldsSeq(out) {
 		leader, _ := leaderID(word)
-		array, _, _ := strings.Cut(leader, "_")
-		isKnown[array] = true
+		isKnown[arrayOf(leader)] = true
 		for _, id := range idsOfLine(leader) {
 			isKnown[id] = true
 		}
@@ -151,9 +151,10 @@ func (s *System) endedParts(ctx context.Context, id string) (ended, failed []str
 	return ended, failed
 }
 
-// keepAwaitedTasks holds the tasks that a job of the account waits for, before they are cancelled. A hold gives a waiting
-// task a record of its own, in which the cancel then stays visible. Errors must not keep the cancel from being tried.
-func (s *System) keepAwaitedTasks(ctx context.Context, refs []batch.Ref) {
+// keepRecords returns refs in a form in which Slurm keeps a record of the cancel, for the jobs that wait for a task. The
+// cancel of a whole array leaves one. So does that of a task which a hold has separated from the other waiting tasks.
+// Errors must not keep the cancel from being tried.
+func (s *System) keepRecords(ctx context.Context, refs []batch.Ref) []batch.Ref {
 	tasks := map[string]bool{}
 	for _, r := range refs {
 		if r.IsScript && strings.Contains(r.ID, "_") {
@@ -161,20 +162,44 @@ func (s *System) keepAwaitedTasks(ctx context.Context, refs []batch.Ref) {
 		}
 	}
 	if len(tasks) == 0 {
-		return
+		return refs
 	}
 
-	out, _ := s.query(ctx, "squeue", "--me", "--all", "--noheader", "--states=PENDING", "--format=%E")
+	out, err := s.query(ctx, "squeue", "--me", "--all", "--noheader", "--format=%i %E")
+	if err != nil {
+		return refs
+	}
+	isWhole := map[string]bool{} // by the ids of the listed arrays
 	var awaited []string
 	for line := range strings.Lines(out) {
-		for _, c := range sbatch.Conditions(strings.TrimSpace(line)) {
+		list, dependency, _ := strings.Cut(strings.TrimSpace(line), " ")
+		for _, id := range idsOfLine(list) {
+			wasWhole, isKnown := isWhole[arrayOf(id)]
+			isWhole[arrayOf(id)] = tasks[id] && (wasWhole || !isKnown)
+		}
+		for _, c := range sbatch.Conditions(dependency) {
 			if tasks[c.ID] {
 				awaited = append(awaited, c.ID)
-				delete(tasks, c.ID)
 			}
 		}
 	}
-	for some := range slices.Chunk(awaited, maxRefs) {
+
+	var kept []batch.Ref
+	for _, r := range refs {
+		if !isWhole[arrayOf(r.ID)] {
+			kept = append(kept, r)
+		}
+	}
+	for _, array := range slices.Sorted(maps.Keys(isWhole)) {
+		if isWhole[array] {
+			kept = append(kept, batch.Ref{ID: array})
+		}
+	}
+
+	awaited = slices.DeleteFunc(awaited, func(id string) bool { return isWhole[arrayOf(id)] })
+	slices.Sort(awaited)
+	for some := range slices.Chunk(slices.Compact(awaited), maxRefs) {
 		_, _ = s.query(ctx, "scontrol", slices.Concat([]string{"uhold"}, some)...)
 	}
+	return kept
 }

@@ -46,6 +46,7 @@ func TestQueueListsEveryTask(t *testing.T) {
 			name: "last one first", want: "1:awaited 2:awaited 3:vain",
 			plain: vain + behind("2", "afternotok:1") + behind("3", "afterany:2"),
 		},
+		{name: "success of a task", plain: waiting("4_2", neverSatisfied) + behind("5", "afterok:4_2"), want: "4_2:awaited 5:vain"},
 		{name: "with a choice", plain: vain + behind("2", "afterany:1?afterok:9"), want: "1:awaited 2"},
 		{name: "before a singleton", plain: vain + behind("2", "singleton"), want: "1:awaited 2"},
 		{

@@ -182,8 +182,7 @@ func selectNames(refs []batch.Ref) []string {
 // Cancel requests the end of jobs. Slurm sends TERM to all processes of a running job, and KILL after some time, by
 // default 30 seconds.
 func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
-	s.keepAwaitedTasks(ctx, refs)
-	for some := range slices.Chunk(joinTasks(refs), maxRefs) {
+	for some := range slices.Chunk(joinTasks(s.keepRecords(ctx, refs)), maxRefs) {
 		args := append([]string{"--quiet"}, some...)
 		_, err := s.query(ctx, "scancel", args...)
 		if err != nil && !strings.Contains(err.Error(), "Invalid job id specified") { // that job has ended

@@ -1,6 +1,7 @@
 package slurm
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -37,9 +38,10 @@ func readWaiters(out string) (all []waiter) {
 	return all
 }
 
-// needsSuccess reports whether the cancel of its target fails a condition. It satisfies all others.
+// needsSuccess reports whether the cancel of its target certainly fails a condition. The cancel of a waiting task can leave
+// no record, and then satisfies even afterok.
 func needsSuccess(c sbatch.Condition) bool {
-	return c.Kind == setting.AfterOK || c.Kind == setting.AfterSameRow
+	return (c.Kind == setting.AfterOK || c.Kind == setting.AfterSameRow) && !strings.Contains(c.ID, "_")
 }
 
 func arrayOf(id string) string {
@@ -49,20 +51,22 @@ func arrayOf(id string) string {
 
 // markWaits corrects WaitsInVain in a list, and sets IsAwaited, by the output of squeue.
 func markWaits(list []batch.Status, out string) {
-	waiters := readWaiters(out)
 	byID := map[string]waiter{}
-	isNamed := map[string]bool{}      // by the ids of jobs, tasks and arrays
-	startsOther := map[string]bool{}  // likewise: its cancel would satisfy a condition
-	lastSingleton := map[string]int{} // by name: the greatest id
-	for _, w := range waiters {
+	isNamed := map[string]bool{}         // by the ids of jobs, tasks and arrays
+	wouldStart := map[string]string{}    // likewise: a job whose condition its cancel would satisfy
+	lastSingleton := map[string]string{} // by name
+	for _, w := range readWaiters(out) {
 		for _, id := range w.ids {
 			byID[id] = w
 		}
+		own := w.ids[0]
 		for _, c := range w.conditions {
 			isNamed[c.ID] = true
-			startsOther[c.ID] = startsOther[c.ID] || !needsSuccess(c)
-			if c.Kind == "singleton" {
-				lastSingleton[w.name] = max(lastSingleton[w.name], numberOf(w.ids[0]))
+			if !needsSuccess(c) {
+				wouldStart[c.ID] = own
+			}
+			if c.Kind == "singleton" && numberOf(own) > numberOf(lastSingleton[w.name]) {
+				lastSingleton[w.name] = own
 			}
 		}
 	}
@@ -73,18 +77,26 @@ func markWaits(list []batch.Status, out string) {
 		if !isWaiting {
 			continue
 		}
-		precedesSingleton := numberOf(job.ID) < lastSingleton[w.name]
-		protectsOther := precedesSingleton || startsOther[job.ID] || startsOther[arrayOf(job.ID)]
-		list[i].IsAwaited = precedesSingleton || isNamed[job.ID]
-		list[i].WaitsInVain = isVain[job.ID] && !protectsOther
-		if job.WaitsInVain && w.isHeld {
+		singleton := lastSingleton[w.name]
+		if numberOf(singleton) <= numberOf(job.ID) {
+			singleton = ""
+		}
+		other := cmp.Or(wouldStart[job.ID], wouldStart[arrayOf(job.ID)], singleton)
+
+		list[i].IsAwaited = singleton != "" || isNamed[job.ID]
+		list[i].WaitsInVain = isVain[job.ID] && other == ""
+		switch {
+		case job.WaitsInVain && w.isHeld:
 			list[i].State = batch.Held
+		case isVain[job.ID] && other != "":
+			list[i].Reason = "it can never start, and ends when Slurm's job " + arrayOf(other) + ", which waits for it, " +
+				"is cancelled (" + neverSatisfied + ")"
 		}
 	}
 }
 
 func numberOf(id string) int {
-	number, _ := strconv.Atoi(arrayOf(id)) // the header of squeue has no number
+	number, _ := strconv.Atoi(arrayOf(id)) // 0 for no id
 	return number
 }
 

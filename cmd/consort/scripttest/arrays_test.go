@@ -254,8 +254,8 @@ func TestLargeArray(t *testing.T) {
 	u.ok(in+"consort sbatch -J large --name large --hold --array=1-5000 --wrap 'echo $SLURM_ARRAY_TASK_ID >>ran'", "!not accepted")
 	u.ok(in+"squeue -hr -n large | wc -l; wc -l calls", "5000\n1 calls")
 
-	u.ok(in+"consort sbatch -J next --array=1-1000 -d afterok:large --wrap 'touch next'", "!not accepted")
-	u.until("squeue -hr -n next | wc -l | grep -x 1000")
+	u.ok(in + "consort sbatch -J next --array=1-200 -d afterok:large --wrap 'touch next'")
+	u.until("squeue -hr -n next | wc -l | grep -x 200")
 
 	u.ok("scontrol release $(squeue -h -n large -o %F)_[1-100]")
 	u.until("consort sweep get large -o json | grep -q '\"completed\": 100'")

@@ -19,6 +19,15 @@ func abortsAwaitedTask(u *user) {
 	u.want(3, "consort job wait "+ofConsort)
 	u.until("squeue -h -t all -j " + plain + " -o %T:%r | grep -q -e NeverSatisfied -e COMPLETED")
 	u.ok(in + "scancel " + plain + "; test ! -e ran")
+
+	// No hold separates the last waiting task from its array.
+	u.ok(in + "consort sbatch -J lone --name lone --array=1-2%1 --wrap 'sleep 500'")
+	ofLast := u.ok(in + "consort sbatch --parsable -J oflast -d afterok:lone_2 --wrap 'touch ran' 2>said")
+	u.untilQueued("oflast")
+	u.until("squeue -h -n lone -t R | grep -q .")
+	u.ok("consort sweep abort lone")
+	u.want(3, "consort job wait "+ofLast)
+	u.ok(in + "test ! -e ran")
 }
 
 // keepsHoldAtRetry has followers that a person holds, one of them after a pause. They keep their ids and their holds.
@@ -93,17 +102,21 @@ func startsNothingAfterSkippedJob(u *user) {
 	u.ok(in + "consort sbatch -J source --name source --hold --array=1 --wrap 'test -e fixed'")
 	step := submit("step", "afterok:source")
 	cleanup := submit("cleanup", "afterany:"+step)
-	submit("named", "afterok:source")
+	named := submit("named", "afterok:source")
+	u.ok(in + "consort sbatch -J single --name single --array=2 -d afterok:source --wrap true")
+	ofTask := submit("oftask", "afterok:single_2")
 	u.ok(in + "$REAL -J handler -d afternotok:$(squeue -h -n named -o %i) --wrap 'echo handler >>ran'; scontrol release name=source")
 
 	u.want(3, "consort job wait "+cleanup)
-	u.ok("consort job get "+cleanup+"; squeue -h -n named,handler -o %j:%r", "has not run, because its own dependency",
+	u.ok("consort job get "+cleanup+"; squeue -h -n named,handler -o %j:%r", "has never run",
 		"named:DependencyNeverSatisfied", "handler:Dependency")
+	u.want(3, "consort job wait "+ofTask)
+	u.until("consort sweep retry source 2>&1 | grep -q \"" + named + ".*Slurm's job $(squeue -h -n handler -o %i), which waits\"")
 	u.ok(in + "test ! -e ran; scancel -n handler")
 	u.until(in + "touch fixed; consort sweep retry source")
 	u.untilQueued("source")
 	u.ok("scontrol release name=source")
-	u.until(in + "[ \"$(grep -v named ran | xargs)\" = 'step cleanup' ]")
+	u.until(in + "[ \"$(grep -v -e named -e oftask ran | xargs)\" = 'step cleanup' ]")
 }
 
 // pausesCopies pauses tasks that are jobs of their own. Those that a person holds or waits for keep their ids.
