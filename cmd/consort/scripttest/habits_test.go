@@ -30,7 +30,7 @@ var differences = []struct {
 	{"^array-.*/" + inCopy, `^request Array`, "a Slurm job of its own"},
 	{"^array-step/" + inCopy, `^request Std(Out|Err)=`, "a Slurm job of its own"}, // scontrol does not fill in %3a
 	{"^after", `^variable SLURM_JOB_DEPENDENCY=`, "`SLURM_JOB_DEPENDENCY`"},       // the first job may have ended already
-	{"^after", `^request KillOInInvalidDependent=`, "`--kill-on-invalid-dep`"},
+	{"^after", `^request KillOInInvalidDependent=`, "`--kill-on-invalid-dep=no`"},
 	{"^singleton-", `^variable SLURM_JOB_DEPENDENCY=`, "after `singleton`"},
 }
 
