@@ -34,7 +34,7 @@ func (s *Service) checkSlurmOptions(ctx context.Context, p auth.Principal, j *st
 		return err
 	}
 	return s.view(ctx, func(v *state.View) error {
-		why, err := s.whyWaitsHere(v, &follower{Job: j, spec: spec, owner: p})
+		why, err := s.whyWaitsHere(v, &follower{Job: j, spec: spec, owner: p}, map[string]bool{})
 		if why != "" {
 			return refuseWaiting(d, "the job would wait in Consort, because "+why)
 		}
@@ -84,8 +84,9 @@ func refuseWaiting(d *definition.Definition, why string) error {
 		command.ErrInvalid, slurmRequest(d).QueueOption(), why)
 }
 
-// whyWaitsHere returns why a job script cannot go to Slurm before its targets have ended, or "".
-func (s *Service) whyWaitsHere(v *state.View, f *follower) (why string, err error) {
+// whyWaitsHere returns why a job script cannot go to Slurm before its targets have ended, or "". seen has the jobs
+// that were looked at, because chains can join, and can form a cycle until the leader ends it.
+func (s *Service) whyWaitsHere(v *state.View, f *follower, seen map[string]bool) (why string, err error) {
 	if f.outlook, err = s.outlookOf(v, f, f.spec.Inputs); err != nil || !f.outlook.pending {
 		return "", err
 	}
@@ -98,14 +99,15 @@ func (s *Service) whyWaitsHere(v *state.View, f *follower) (why string, err erro
 	}
 
 	for _, target := range h.early {
-		if !target.GetWaiting() {
+		if !target.GetWaiting() || seen[target.Id] {
 			continue
 		}
+		seen[target.Id] = true
 		spec, err := v.Spec(target.Id)
 		if err != nil {
 			return "", err
 		}
-		why, err := s.whyWaitsHere(v, &follower{Job: target, spec: spec, owner: f.owner})
+		why, err := s.whyWaitsHere(v, &follower{Job: target, spec: spec, owner: f.owner}, seen)
 		if why != "" || err != nil {
 			return "it depends on job " + target.Id + ", which waits in Consort", err
 		}

@@ -2,7 +2,6 @@ package slurm
 
 import (
 	"context"
-	"strconv"
 	"strings"
 
 	"consort/agent/batch"
@@ -66,7 +65,7 @@ func idsOfLine(id string) (ids []string) {
 	}
 	tasks, _ := sbatch.ParseArray(list, maxArraySize)
 	for _, task := range tasks.Tasks {
-		ids = append(ids, array+"_"+strconv.Itoa(task))
+		ids = append(ids, memberID(array, task))
 	}
 	return ids
 }
