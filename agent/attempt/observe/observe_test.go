@@ -182,6 +182,12 @@ func TestFilesWithoutTrace(t *testing.T) {
 	wantReport(t, j.run("cat __pycache__/a.*; echo >__pycache__/c.x.pyc; use_probes"), "", maybe, maybe, yes, yes, no, no, yes)
 }
 
+func TestModuleOfCompiledSource(t *testing.T) {
+	needExactTimes(t)
+	j := newJob(t, t.TempDir(), File{Path: "m.f90"}, File{Path: "m.mod"})
+	wantReport(t, j.run("cat m.f90 m.mod; tick; echo 'module m' >m.f90; use_probes"), "", yes, yes)
+}
+
 func TestHeldFiles(t *testing.T) {
 	needExactTimes(t)
 	before := descriptors.free

@@ -77,7 +77,6 @@ func (m *Marks) Report(ctx context.Context, root *os.Root, job Job) Report {
 		}
 	}
 	m.addImports(root, reads)
-	o.clearCompiledModules(m.Files, reads)
 
 	if o.problem != "" && o.watched == nil {
 		return Report{Reads: reads, Unobserved: o.problem + ", and " + unwatched}
