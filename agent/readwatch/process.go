@@ -62,7 +62,9 @@ func (w *watcher) await(request, wrapper int) error {
 
 	for w.problem == "" {
 		var err error
-		if w.readEvents() {
+		hasEvents := w.readEvents()
+		w.lookAtFollowed()
+		if hasEvents {
 			err = poll(fds[:1], gathering)
 		} else {
 			err = poll(fds, time.Second)

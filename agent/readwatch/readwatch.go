@@ -13,8 +13,9 @@ import (
 
 // Files in the directory meta/ of an attempt.
 const (
-	ListFile   = "watch-list" // from the agent; see List.Encode
-	ReportFile = "watched"    // from the watcher: a Use for each file of the list, and one for each directory
+	ListFile   = "watch-list"   // from the agent; see List.Encode
+	FollowFile = "watch-follow" // from the agent, and may be missing; see EncodeFollowed
+	ReportFile = "watched"      // from the watcher: a Use for each file of the list, and one for each directory
 )
 
 const (
@@ -27,10 +28,11 @@ type Use byte
 
 // The uses.
 const (
-	Unopened Use = '-'
-	Opened   Use = 'o' // with the right to write; or replaced, which hides reads through a hard link
-	Read     Use = 'r' // opened without the right to write, or renamed
-	Unknown  Use = '?'
+	Unopened  Use = '-'
+	Opened    Use = 'o' // with the right to write; or replaced, which hides reads through a hard link
+	Read      Use = 'r' // opened without the right to write, or renamed
+	Discarded Use = 'x' // truncated to zero, or deleted, before its first read
+	Unknown   Use = '?'
 )
 
 // List has the files to watch. It holds hashes of their paths, so that the watcher needs nine bytes for a file.
@@ -95,9 +97,9 @@ func (r *Report) Use(p string) Use {
 
 	isShared := file+1 < len(r.list.hashes) && r.list.hashes[file+1] == r.list.hashes[file]
 	switch use := Use(r.files[file]); {
-	case isShared, use == Unopened && Use(r.dirs[dir]) != Unopened:
+	case isShared, (use == Unopened || use == Discarded) && Use(r.dirs[dir]) != Unopened:
 		return Unknown
-	case use == Unopened, use == Opened, use == Read:
+	case use == Unopened, use == Opened, use == Read, use == Discarded:
 		return use
 	}
 	return Unknown

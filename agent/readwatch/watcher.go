@@ -40,6 +40,10 @@ type watcher struct {
 	watches  []int            // for each directory
 	prefixes map[int32]uint64 // by watch; see hashOfDir
 
+	pagemap         int
+	followed        map[int]*followed // by the place of its hash
+	followedByWatch map[int32]*followed
+
 	buffer [64 << 10]byte
 }
 
@@ -64,6 +68,7 @@ func (w *watcher) start() {
 		return
 	}
 
+	files := w.openFollowed()
 	w.prefixes = map[int32]uint64{}
 	err = w.readList(func(dir string) error {
 		watch, err := syscall.InotifyAddWatch(w.inotify, "../"+dir, events)
@@ -78,6 +83,7 @@ func (w *watcher) start() {
 		w.problem = noFiles
 	}
 	w.uses = bytes.Repeat([]byte{byte(Unopened)}, len(w.hashes))
+	w.watchFollowed(files)
 }
 
 // readList sets the hashes unless they are known, and visits the directories. Their paths would take much memory.
@@ -149,8 +155,13 @@ func (w *watcher) noteAll(data []byte) {
 		if mask&(syscall.IN_Q_OVERFLOW|syscall.IN_UNMOUNT) != 0 {
 			w.problem = lostEvents
 		}
-		if i, isListed := slices.BinarySearch(w.hashes, addToHash(w.prefixes[watch], name)); isListed {
+		if f := w.followedByWatch[watch]; f != nil {
+			f.note(mask)
+		} else if i, isListed := slices.BinarySearch(w.hashes, addToHash(w.prefixes[watch], name)); isListed {
 			w.uses[i] = byte(nextUse(Use(w.uses[i]), mask))
+			if f := w.followed[i]; f != nil {
+				f.note(mask)
+			}
 		}
 	}
 }
@@ -194,6 +205,7 @@ func (w *watcher) report() []byte {
 	var dirs []byte
 	w.readEvents()
 	if w.problem == "" {
+		w.reportFollowed()
 		dirs = w.directoryUses()
 	}
 	if w.problem != "" {

@@ -46,19 +46,23 @@ func (h Held) Release() {
 	clear(h)
 }
 
-// hold prefers the newest files, among which are the outputs of earlier runs.
-func (m *marker) hold(files []markedFile) Held {
-	if !m.system.isLocal() { // NFS renames an open file instead of removing it
-		return nil
-	}
-
-	var places []int
+// newestFirst returns the places of the files with content. The outputs of earlier runs are among the first.
+func newestFirst(files []markedFile) (places []int) {
 	for i, f := range files {
 		if f.Before.Size > 0 {
 			places = append(places, i)
 		}
 	}
 	slices.SortFunc(places, func(a, b int) int { return cmp.Compare(files[b].Before.Modified, files[a].Before.Modified) })
+	return places
+}
+
+func (m *marker) hold(files []markedFile) Held {
+	if !m.system.isLocal() { // NFS renames an open file instead of removing it
+		return nil
+	}
+
+	places := newestFirst(files)
 	places = places[:descriptors.take(len(places))]
 	slices.Sort(places) // see tree
 

@@ -81,7 +81,11 @@ func (p probes) check(t *tree) (problem string, isDisturbed bool) {
 // fileSystem is a type in statfs(2). It is zero if the type is not known.
 type fileSystem uint32
 
-const zfsMagic = 0x2fc12fc1
+const (
+	zfsMagic    = 0x2fc12fc1
+	lustreMagic = 0x0bd00bd0
+	gpfsMagic   = 0x47504653
+)
 
 // isLocal reports whether reads from the page cache change access times too.
 func (fs fileSystem) isLocal() bool {
@@ -95,6 +99,12 @@ func (fs fileSystem) isLocal() bool {
 
 // takesSpares reports whether addSpareBlock works.
 func (fs fileSystem) takesSpares() bool { return fs == unix.EXT4_SUPER_MAGIC || fs == unix.TMPFS_MAGIC }
+
+// allowsFollowing reports whether the watcher can keep files open without an effect on the job. NFS and many FUSE file
+// systems rename an open file instead of removing it.
+func (fs fileSystem) allowsFollowing() bool {
+	return fs.isLocal() || fs == lustreMagic || fs == gpfsMagic || fs == unix.CEPH_SUPER_MAGIC
+}
 
 // provesUnread reports whether the probes speak for all files. Others, such as Lustre, can answer from a cache that
 // each file has of its own.

@@ -93,6 +93,8 @@ func (o *observer) access(ctx context.Context, f markedFile) script.Access {
 		return readIf(f.IsNamed)
 	case !after.isRegular:
 		return script.Read
+	case o.useOf(f) == readwatch.Discarded && !f.MayBeCached:
+		return script.NotRead
 	case after.Inode != f.Before.Inode, after.Birth != f.Before.Birth:
 		return o.accessOfReplaced(f)
 	case after.links > 1:

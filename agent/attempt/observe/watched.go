@@ -32,16 +32,36 @@ func (m *Marks) ListForWatcher(root *os.Root) {
 	if m.Probes.Read.Path == "" || m.Probes.Unread.Path == "" {
 		return
 	}
-	list := m.nextToProbes(readwatch.ListFile)
-	_ = root.Remove(list) // of an earlier preparation
-	f, err := root.OpenFile(list, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	m.IsWatched = m.writeForWatcher(root, readwatch.ListFile, m.watchList().Encode())
+
+	t := newTree(root)
+	defer t.close()
+	if system := t.fileSystem(); system.allowsFollowing() {
+		m.writeForWatcher(root, readwatch.FollowFile, readwatch.EncodeFollowed(uint32(system), m.followedPaths()))
+	}
+}
+
+// followedPaths begins with a probe, which shows whether the watcher itself changes access times.
+func (m *Marks) followedPaths() []string {
+	paths := []string{m.Probes.Unread.Path}
+	places := newestFirst(m.Files)
+	for _, i := range places[:min(len(places), readwatch.MaxFollowed-1)] {
+		paths = append(paths, m.Files[i].Path)
+	}
+	return paths
+}
+
+func (m *Marks) writeForWatcher(root *os.Root, name string, data []byte) (isCreated bool) {
+	p := m.nextToProbes(name)
+	_ = root.Remove(p) // of an earlier preparation
+	f, err := root.OpenFile(p, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return
+		return false
 	}
 	defer f.Close()
 
-	_, _ = f.Write(m.watchList().Encode()) // the report of a shorter list has the wrong length
-	m.IsWatched = true
+	_, _ = f.Write(data) // the report of a shorter list has the wrong length
+	return true
 }
 
 // watched returns the watcher's report, or else why there is none that can be trusted.

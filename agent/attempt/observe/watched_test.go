@@ -22,7 +22,12 @@ func watch(t *testing.T, lines, afterProbes string, files ...File) Report {
 	j := newJobWith(t, t.TempDir(), "meta", files...)
 	defer j.held.Release()
 	j.marks.ListForWatcher(j.root)
+	return j.watch(lines, afterProbes)
+}
 
+func (j job) watch(lines, afterProbes string) Report {
+	t := j.T
+	t.Helper()
 	watcherDir := t.TempDir()
 	program, err := os.Executable()
 	must(t, err)
@@ -49,7 +54,6 @@ func TestWatcherAlone(t *testing.T) {
 		"mv d/f g; mv g d/f":              yes,
 		": <d/f; : <other; echo new >d/f": yes,
 		": <d/f; echo new >g; mv g d/f":   yes,
-		"echo new >d/f":                   maybe,
 		"printf x 1<>d/f; : <d/f":         maybe,
 		"ln d/f g; rm d/f; dd if=g of=d/f iflag=noatime; rm g": maybe,
 		"ln d/f g; : <g; rm g":                                 maybe,
@@ -73,6 +77,50 @@ func TestBothWitnesses(t *testing.T) {
 			t.Errorf("%s: got %+v, want %d for the first file, on all nodes", line, got, want)
 		}
 	}
+}
+
+func TestOverwrittenAndThenRead(t *testing.T) {
+	needExactTimes(t)
+	for line, isDiscarded := range map[string]bool{
+		"echo x >f":                            true,
+		"echo x >f; cat f":                     true,
+		"cat original >f; cat f":               true,
+		"head -c 5 original >f; cat f":         true,
+		"seq 9999 >f; cat f; cat f":            true,
+		"cat original original >f; cp f g":     true,
+		"echo x >f; echo y >>f; cat f":         true,
+		"rm f; echo x >f; cat f":               true,
+		"echo x >g; mv g f; cat f":             true,
+		"echo x >>f; cat f":                    false,
+		"echo x >>f; sort -o f f; cat f":       false,
+		"echo x >>f; sed -i s/x/y/ f":          false,
+		"touch f; cat f":                       false,
+		"printf x 1<>f; cat f":                 false,
+		"printf '#' 1<>f; cat f":               false,
+		"cat f; echo x >f; cat f":              false,
+		"cat <>f; echo x >f; cat f":            false,
+		"sed -i s/old/new/ f; cat f":           false,
+		"truncate -s 5 f; cat f":               false,
+		"seq 99 | dd of=f bs=1 seek=5; cat f":  false,
+		"ln f g; cat g; rm g; echo x >f":       false,
+		"ln f g; rm f; echo x >f; cat g; rm g": false,
+	} {
+		for _, probes := range []string{":", noTimes} {
+			got := watch(t, line, probes, File{Path: "f"})
+			if (got.Reads[0] == no) != isDiscarded || got.Unobserved != "" {
+				t.Errorf("%s; %s: got %+v, want \"not read\" to be %v", line, probes, got, isDiscarded)
+			}
+		}
+	}
+}
+
+// A job of an earlier agent has no FollowFile, and neither has one on NFS.
+func TestOverwrittenButNotFollowed(t *testing.T) {
+	needExactTimes(t)
+	j := newJobWith(t, t.TempDir(), "meta", File{Path: "f"}, File{Path: "unread"})
+	j.marks.ListForWatcher(j.root)
+	must(t, j.root.Remove("meta/"+readwatch.FollowFile))
+	wantReport(t, j.watch("echo x >f; tick; cat f", noTimes), "", maybe, no)
 }
 
 func TestWatcherFails(t *testing.T) {
