@@ -243,6 +243,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version, Limit: transfer.NewLimit(a.cfg.Bandwidth)},
 		Private:     a.cfg.PrivatePaths(),
 		IgnoreReads: a.cfg.IgnoreReads,
+		Originals:   a.cfg.Originals,
 		IsLocal:     a.cfg.Batch.System == systemLocal,
 		Definitions: &job.Definitions{},
 		Environments: &environment.Store{

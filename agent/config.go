@@ -21,6 +21,7 @@ import (
 	"consort/agent/transfer"
 	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/original"
 	"consort/shared/siteapi"
 	"consort/shared/tlsconfig"
 )
@@ -53,6 +54,8 @@ type Config struct {
 
 	// OwnKey is the key of the user whose account runs the agent, for whom a rule needs no sandbox. It may be empty.
 	OwnKey string
+	// Originals has the projects of that user, which the sandbox hides from their scripts. Only "consort dev" sets it.
+	Originals original.Notes
 
 	Warnings []string // about mistakes in agent.toml that do not stop the agent
 

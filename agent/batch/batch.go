@@ -21,6 +21,7 @@ import (
 	"unicode/utf8"
 
 	"consort/shared/lazyregexp"
+	"consort/shared/original"
 	"consort/shared/siteapi"
 )
 
@@ -67,6 +68,8 @@ type Spec struct {
 	CacheDir string
 	// HiddenDir is a folder of which a sandbox shows only the DataFolders in it; absolute and without links, or empty.
 	HiddenDir string `json:",omitempty"`
+	// Original is the project of which the job has a copy. A sandbox hides it; may be zero.
+	Original original.Project `json:",omitzero"`
 	// Isolate demands a sandbox that has only the programs of the machine, and the folders of this Spec.
 	Isolate bool `json:",omitempty"`
 	// CutNetwork asks a sandbox for a network that has only the loopback interface.

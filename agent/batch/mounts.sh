@@ -79,6 +79,13 @@ hide_again() {
 	seal "$real"
 }
 
+# cover FOLDER: is hide for a folder of which parts are shown again, so that hide must still work below it.
+cover() {
+	resolve "$1" || return 0
+	add --tmpfs "$real"
+	seal "$real"
+}
+
 hide_matching() {
 	IFS=
 	# shellcheck disable=SC2086 # a pattern

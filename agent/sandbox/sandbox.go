@@ -3,7 +3,7 @@
 // machine and on compute nodes alike.
 //
 //   - sandbox.go: the starter of a job, and the check on this machine
-//   - view.go: the mounts; protected.go: the agent's files
+//   - view.go: the mounts; protected.go: the agent's files; original.go: the user's project under "consort dev"
 //   - proofs.go: what trial jobs have found on compute nodes
 package sandbox
 

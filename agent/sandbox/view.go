@@ -71,6 +71,7 @@ func (s *Sandbox) viewOf(spec batch.Spec) (v view, err error) {
 	data = slices.DeleteFunc(data, func(dir string) bool { return slices.Contains(private, dir) })
 	isHidden := func(dir string) bool { return covers(private, dir) || covers(s.hidden, dir) }
 	v.showData(slices.DeleteFunc(slices.Clone(data), isHidden))
+	s.hideOriginal(&v, spec)
 	v.call("hide", outermost(slices.Concat(s.hiddenPaths(spec), private))...)
 	for _, pattern := range spec.Hidden {
 		v.call("hide_matching", pattern)
@@ -134,14 +135,9 @@ func (s *Sandbox) Hides(dir string) bool {
 // restoreLinks creates again the links on the way to a path that are in hidden folders, as when work is a link next to
 // the key.
 func (s *Sandbox) restoreLinks(v *view, path string) {
-	for ; filepath.IsAbs(path) && path != "/"; path = filepath.Dir(path) {
-		if _, err := os.Readlink(path); err != nil {
-			continue
-		}
-		dir, dirErr := realPath(filepath.Dir(path))
-		target, err := realPath(path)
-		if dirErr == nil && err == nil && covers(s.hidden, dir) {
-			v.call("add", "--symlink", target, filepath.Join(dir, filepath.Base(path)))
+	for _, link := range linksOn([]string{path}) {
+		if target, err := realPath(link); err == nil && covers(s.hidden, filepath.Dir(link)) {
+			v.call("add", "--symlink", target, link)
 		}
 	}
 }

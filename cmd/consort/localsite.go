@@ -24,6 +24,7 @@ import (
 	"consort/coordinator"
 	"consort/shared/atomicfile"
 	"consort/shared/lazyregexp"
+	"consort/shared/original"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 	"consort/shared/telemetry"
@@ -46,7 +47,7 @@ type localSite struct {
 }
 
 // siteName is the name of the site of "consort dev".
-const siteName = "local"
+const siteName = original.Site
 
 func (s *localSite) start(ctx context.Context) error {
 	a := s.server.Addresses()
@@ -76,6 +77,7 @@ func (s *localSite) start(ctx context.Context) error {
 		return fmt.Errorf("write the local site's policy: %w", err)
 	} else {
 		cfg.Hide, cfg.OwnKey = append(cfg.Hide, filepath.Dir(file)), key.Public()
+		cfg.Originals = cli.New("").Originals()
 	}
 
 	allowAll := func(ctx context.Context) error {

@@ -22,6 +22,7 @@ import (
 	"consort/agent/staging"
 	"consort/agent/stay"
 	"consort/shared/definition"
+	"consort/shared/original"
 	"consort/shared/packages"
 	"consort/shared/siteapi"
 )
@@ -45,6 +46,7 @@ type Services struct {
 	Sandboxed    bool                   // a job runs in the sandbox by default
 	CutsNetwork  bool                   // the sandbox supports batch.Spec.CutNetwork and Isolate
 	SandboxHides func(path string) bool // nil: the site has no sandbox
+	Originals    original.Notes         // the projects that the sandbox hides from their scripts
 	Private      []string               // files and folders that no data folder may overlap
 
 	Batch       *batch.Tracker

@@ -189,6 +189,7 @@ func failureOfExit(d *definition.Definition, p Plan, e *workspace.Ended) error {
 		class = definition.ClassDefinition // ClassUser means that the status is the script's own
 	}
 	noteAdvice(e.Job, d, message)
+	noteOriginal(p, e)
 	if p.Sandbox == batch.Inside && meetsSandbox.Match(e.Dir.EndOfErrors()) {
 		e.Notes.Add("the job ran in the site's sandbox, where it can write only to its own directories, and cannot use " +
 			"srun, sbatch or other commands of the batch system")

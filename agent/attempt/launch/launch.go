@@ -20,6 +20,7 @@ import (
 	"consort/agent/software"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/original"
 )
 
 // Launch is one way to start a code, for one attempt. The methods are in the order of their calls. All of them can be
@@ -57,6 +58,7 @@ type Plan struct {
 	DataFolders []string          `json:"dataFolders,omitempty"`
 	CacheDir    string            `json:"cacheDir,omitempty"`
 	HiddenDir   string            `json:"hiddenDir,omitempty"`
+	Original    original.Project  `json:"original,omitzero"`
 	Isolate     bool              `json:"isolate,omitempty"`
 	CutNetwork  bool              `json:"cutNetwork,omitempty"`
 	OwnBatchJob bool              `json:"ownBatchJob,omitempty"`
@@ -97,7 +99,7 @@ func (p *Plan) Spec(on *workspace.OnDisk) batch.Spec {
 		Dir: dir.Meta(), WorkDir: dir.Work(), TmpDir: dir.Tmp(), ReadOnlyDir: dir.Own(), Wrapper: dir.MetaFile(batch.WrapperFile),
 		Resources: l.Resources, RunLimit: max(0, on.RunLimit()), HasCheckpoint: on.Part.Limit > 0, Notice: on.Part.Notice,
 		Placement: p.Placement, DataFolders: p.DataFolders, CacheDir: p.CacheDir, HiddenDir: p.HiddenDir,
-		Sandbox: p.Sandbox, Hidden: p.Hidden, Scratch: p.Scratch, Caches: p.Caches,
+		Sandbox: p.Sandbox, Hidden: p.Hidden, Scratch: p.Scratch, Caches: p.Caches, Original: p.Original,
 		Isolate: p.Isolate, CutNetwork: p.CutNetwork, OwnBatchJob: p.OwnBatchJob, NoArray: p.NoArray,
 		Row:    batch.Row{Sweep: l.Sweep, Name: l.Row, Created: l.Created},
 		NoLane: !slices.Contains(l.RetryClasses, definition.ClassPreempted), // a job that outgrows a lane is repeated so
@@ -117,7 +119,7 @@ func NewPlan(r *workspace.Ready) Plan {
 	p := Plan{
 		Placement: site.Placement, IsBound: d.OwnSite().Name != "", DataFolders: r.ReadOnlyFolders(r.Inputs.DataFolders),
 		CacheDir: r.CacheDir, Isolate: r.IsIsolated(), CutNetwork: d.CutsNetwork() && r.HasOwnNetwork(),
-		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: r.Caches,
+		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: r.Caches, Original: originalOf(r),
 	}
 	if scratch := site.Variables["TMPDIR"]; site.Sandbox == batch.Inside && filepath.IsAbs(scratch) {
 		p.Scratch = scratch

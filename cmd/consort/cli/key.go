@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/definition"
+	"consort/shared/original"
 	"consort/shared/userapi"
 	"consort/shared/userkey"
 )
@@ -36,6 +37,9 @@ func (a *App) OpenKey() (key *userkey.Key, path string, err error) {
 	key, err = userkey.Open(path)
 	return key, path, err
 }
+
+// Originals returns the notes that "consort run" leaves for the site of "consort dev".
+func (a *App) Originals() original.Notes { return original.NotesIn(a.stateDir()) }
 
 // signCode signs a definition for the sites that trust its author. Other sites need no signature.
 func (a *App) signCode(ctx context.Context, c *userapi.Client, b *definition.Bundle, isDraft bool) error {

@@ -69,6 +69,10 @@ func (r *scriptRun) send(ctx context.Context, submit func() error) (err error) {
 		return err
 	}
 
+	if err := r.script.NoteOriginal(b.Digest); err != nil {
+		return err
+	}
+
 	withoutSecrets := r.job.Fields
 	if r.job.Definition, err = r.Store(ctx, r.project); err == nil {
 		err = r.Sign(ctx, r.job.Definition, b.Digest, requests)

@@ -18,7 +18,7 @@
 //   - rows.go: what varies in a sweep; stored.go: whether it has changed; requests.go: what is signed for each row
 //   - site.go: what it uses of a personal site; inplace.go: a job in a directory there
 //   - header.go: the options of sbatch; ownslurm.go: at the user's Slurm; jobscript.go: elsewhere; array.go, export.go
-//   - shell.go: whether a job script gets the environment of this shell
+//   - shell.go: whether a job script gets the environment of this shell; original.go: what "consort dev" hides
 package ownscript
 
 import (
