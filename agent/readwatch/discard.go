@@ -197,6 +197,13 @@ func (f *followed) look(pagemap int) (now syscall.Stat_t, isGone bool) {
 	return now, err == nil && (isTruncated || now.Nlink == 0)
 }
 
+// hasWriter finds a process that has outlived the script. The kernel refuses a read lease then; see fcntl(2).
+func (f *followed) hasWriter() bool {
+	_, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(f.fd), syscall.F_SETLEASE, syscall.F_RDLCK)
+	_, _, _ = syscall.Syscall(syscall.SYS_FCNTL, uintptr(f.fd), syscall.F_SETLEASE, syscall.F_UNLCK)
+	return errno == syscall.EAGAIN
+}
+
 // reportFollowed also settles the files that were read too soon for lookAtFollowed. All their writers came before the
 // first read, and so did the truncation. The exception is truncate(2), which needs no open, but leaves an empty file.
 func (w *watcher) reportFollowed() {
@@ -204,7 +211,7 @@ func (w *watcher) reportFollowed() {
 	for place, f := range w.followed {
 		if f.page != nil && f.wasRead {
 			now, isGone := f.look(w.pagemap)
-			f.isDiscarded = isGone && now.Size > 0
+			f.isDiscarded = isGone && now.Size > 0 && !f.hasWriter()
 		}
 		if f.isDiscarded {
 			w.uses[place] = byte(Discarded)

@@ -86,6 +86,7 @@ func play(t *testing.T, w *watcher, steps string) {
 		default:
 			f, err = os.OpenFile(name, modes[step], 0)
 			open = append(open, f)
+			t.Cleanup(func() { f.Close() })
 		}
 		must(t, err)
 	}
@@ -104,6 +105,7 @@ func TestOrderOfTruncationAndRead(t *testing.T) {
 		"a write close r read close w write close":           false,
 		"a write close look r read close look w write close": false,
 		"a write close r read close empty-by-name":           false,
+		"a write close r read close w write":                 false,
 		"a write close r+ read empty write close":            false,
 		"r+ read empty write close r read close":             false,
 		"r+ read empty look write close":                     false,
