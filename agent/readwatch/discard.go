@@ -17,8 +17,8 @@ import (
 // MaxFollowed is the greatest number of files that the watcher follows. Each needs a descriptor and a page of memory.
 const MaxFollowed = 512
 
-// EncodeFollowed returns the content of FollowFile: a type of statfs(2) and the paths, each with a NUL. The paths must be
-// in the List, and the most important ones come first. On a node that sees another type, the watcher follows no file.
+// EncodeFollowed returns the content of FollowFile: a type of statfs(2) and the paths, each with a NUL. The paths must
+// be in the List, the most important ones first. On a node that sees another type, the watcher follows no file.
 func EncodeFollowed(fileSystem uint32, paths []string) []byte {
 	return []byte(strconv.FormatUint(uint64(fileSystem), 16) + "\x00" + strings.Join(paths, "\x00") + "\x00")
 }

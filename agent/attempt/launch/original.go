@@ -11,8 +11,8 @@ import (
 	"consort/shared/original"
 )
 
-// originalOf returns the project that the job's sandbox hides, or the zero value. The software of the site's policy stays
-// visible, because it may be a virtual environment in that project.
+// originalOf returns the project that the job's sandbox hides, or the zero value. The software of the site's policy
+// stays visible, because it may be a virtual environment in that project.
 func originalOf(r *workspace.Ready) original.Project {
 	if r.Bundle.Definition.Script == nil || !r.IsSandboxed() {
 		return original.Project{}
