@@ -21,7 +21,8 @@ software. The command prints only the differences, and items that are hidden and
 
 Two files can have different bytes and still the same data. With --data, such outputs are downloaded and compared: FITS
 files and VOTables without their creation time, text files without their line endings, and gzip files by their content.
-If only HISTORY or COMMENT cards differ, or a creation date in a comment, the data count as identical, with a remark.
+If only words or dates in HISTORY or COMMENT cards differ, the data count as identical, with a remark. A time in a text
+file, such as a log, is a difference.
 
 Exit status: 0 no differences, 1 differences. With --data, outputs with identical data do not count as a difference.`,
 		`  consort prov diff j01ke5nzv0 j01ke5nzv1

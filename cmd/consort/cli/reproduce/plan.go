@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"consort/shared/definition"
 	"consort/shared/packages"
@@ -51,7 +50,6 @@ type Run struct {
 
 	Steps []*Step
 
-	since    [2]time.Time // see samedata.Options
 	codes    map[string]*code
 	willRun  map[string]bool // by job
 	willMake map[string]bool // by SHA-256

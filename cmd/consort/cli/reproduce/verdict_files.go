@@ -9,7 +9,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"consort/cmd/consort/cli/samedata"
 	"consort/shared/definition"
@@ -104,12 +103,6 @@ func uncollected(folder script.Folder, original map[string]userapi.RecordFile, i
 
 // compareJobs returns the verdicts on the files of two jobs.
 func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobRecord) (all []FileVerdict, err error) {
-	for i, started := range []time.Time{old.Started, j.Started} {
-		if r.since[i].IsZero() || started.Before(r.since[i]) {
-			r.since[i] = started
-		}
-	}
-
 	source := r.Crate.Source(old.Code)
 	before := byName(old, source.Definition)
 	now := byName(j, source.Definition)
@@ -153,7 +146,7 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 			f = f.with(Different, "the bytes differ; the data are not compared, because the crate has only the "+
 				"file's SHA-256 (supply the original with --input)")
 		default:
-			if err := r.compareFiles(ctx, &f, old, j, b); err != nil {
+			if err := r.compareFiles(ctx, &f, j, b); err != nil {
 				return nil, err
 			}
 		}
@@ -172,7 +165,7 @@ var wordOf = map[samedata.Verdict]Word{
 }
 
 // compareFiles completes the verdict on a recorded file, for which the job j has made another.
-func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.JobRecord, made userapi.RecordFile) error {
+func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, j *userapi.JobRecord, made userapi.RecordFile) error {
 	a, err := r.open(f.recorded.SHA256)
 	if err != nil {
 		return err
@@ -185,10 +178,7 @@ func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, old, j *userapi.
 	}
 	defer b.Close()
 
-	options := samedata.Options{
-		Tolerance: r.Tolerance, Name: f.Name,
-		Ran: [2]samedata.Period{{Start: old.Started, End: old.Ended}, {Start: j.Started, End: j.Ended}}, Since: r.since,
-	}
+	options := samedata.Options{Tolerance: r.Tolerance}
 	result, err := options.Compare(ctx, io.NewSectionReader(a, 0, f.recorded.Size), b.Reader())
 	if err != nil {
 		return err

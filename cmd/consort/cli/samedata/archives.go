@@ -101,7 +101,7 @@ func (c *comparer) compareMember(a, b member) (Result, error) {
 		return Result{}, err
 	}
 	defer y.Close()
-	return c.compare(a.name, c.limited(x), c.limited(y))
+	return c.compare(c.limited(x), c.limited(y))
 }
 
 func (c *comparer) countMember(m member) error {

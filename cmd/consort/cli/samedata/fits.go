@@ -66,7 +66,7 @@ func (c *comparer) compareFITS(x, y *source) (Result, error) {
 	return Result{Verdict: verdict, Reason: cards.Reason + cmp.Or(data.Reason, "the bytes of the data are identical")}, nil
 }
 
-// compareRemarks accepts other words in the cards for people, but no other numbers.
+// compareRemarks is stricter than the standard, for which these cards have no value: a number in them can be a result.
 func (c *comparer) compareRemarks(a, b *fits.Header, hdu int, found *remarks) Result {
 	result := sameData
 	for _, key := range remarkCards {
@@ -75,8 +75,8 @@ func (c *comparer) compareRemarks(a, b *fits.Header, hdu int, found *remarks) Re
 		}
 		found.add(fmt.Sprintf("card %s of HDU %d", keyName(key), hdu))
 
-		p := c.remarkNumbers(cardsWith(a, key))
-		q := c.remarkNumbers(cardsWith(b, key))
+		p := remarkNumbers(cardsWith(a, key))
+		q := remarkNumbers(cardsWith(b, key))
 		if p != q && cardsWith(a, key) != nil && cardsWith(b, key) != nil {
 			result.worsen(changed(c.compareWords(p, q), "HDU %d: a number in card %s; ", hdu, keyName(key)))
 		}

@@ -10,6 +10,11 @@ import (
 	"consort/shared/lazyregexp"
 )
 
+const (
+	clockPattern = `\d\d:\d\d(:\d\d(\.\d+|,\d{3,9})?)?(Z|[-+]\d\d:?\d\d)?`
+	monthPattern = `(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]*`
+)
+
 var (
 	pixelCodes = map[int64]byte{8: 'B', 16: 'I', 32: 'J', 64: 'K', -32: 'E', -64: 'D'}
 
@@ -21,6 +26,10 @@ var (
 
 	// quantities also matches the numbers within words, as in "0.8arcsec".
 	quantities = lazyregexp.New(`(?i)[-+]?(?:\d+\.?\d*|\.\d+)(?:[ed][-+]?\d+)?|\b(?:nan|inf)\b`)
+	// times finds dates in the forms of ISO 8601, of the program date and of mail, each with or without its time.
+	times = lazyregexp.New(`\b((Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? +)?(` +
+		`\d{4}[-/]\d\d[-/]\d\d|\d\d?[./]\d\d?[./]\d{4}|\d\d?[ -]` + monthPattern + `[ -]\d{4}|` +
+		monthPattern + ` +\d\d?,? +(` + clockPattern + ` ([AP]M )?([A-Z]+ )?)?\d{4})((T|,? +(at )?)` + clockPattern + `)?`)
 	// absolutePaths have the id of the job.
 	absolutePaths = lazyregexp.New(`(?:^|[\s='"])/\pL[^\s'"]*/`)
 
@@ -71,12 +80,12 @@ func (c *comparer) compareCardValues(a, b []fits.Card) (onlyNumbers bool) {
 	})
 }
 
-// remarkNumbers returns the numbers in cards such as HISTORY, apart from the dates of writing.
-func (c *comparer) remarkNumbers(cards []fits.Card) string {
+// remarkNumbers returns the numbers in cards such as HISTORY, apart from those in dates and paths.
+func remarkNumbers(cards []fits.Card) string {
 	var text strings.Builder
 	for _, card := range cards {
 		text.WriteString(card.Lines[min(8, len(card.Lines)):]) // a long text goes on in the next card
 	}
-	remark := absolutePaths.ReplaceAllString(c.withoutRunTimes(text.String()), " ")
+	remark := absolutePaths.ReplaceAllString(times.ReplaceAllString(text.String(), "\x00"), " ")
 	return strings.Join(quantities.FindAllString(remark, -1), " ")
 }

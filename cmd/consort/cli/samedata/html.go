@@ -43,10 +43,10 @@ func withNumberedIDs(s *source) *source {
 	return newSource(io.MultiReader(strings.NewReader(page), s))
 }
 
-func (c *comparer) compareHTML(name string, a, b *source) (Result, error) {
+func (c *comparer) compareHTML(a, b *source) (Result, error) {
 	x := withNumberedIDs(a)
 	y := withNumberedIDs(b)
-	result, err := c.compareText(name, x, y)
+	result, err := c.compareText(x, y)
 
 	isRead := x.readRest() == nil && y.readRest() == nil
 	if isRead && x.hasBytesOf(y) { // also if a line is too long for compareText

@@ -59,13 +59,11 @@ func (c *comparer) compareNotebooks(x, y *source) Result {
 		return bytesDiffer
 	}
 
-	result := remarks{"cell ids, timestamps or memory addresses"}.result()
+	result := remarks{"cell ids or execution times"}.result()
 	for i := range a {
 		hasChanged := false
 		onlyNumbers := equalJSON(a[i], b[i], func(p, q string) bool {
-			p = ofProcess.ReplaceAllLiteralString(p, "\x00")
-			q = ofProcess.ReplaceAllLiteralString(q, "\x00")
-			hasChanged = hasChanged || p != q
+			hasChanged = true
 			return c.compareWords(p, q)
 		})
 		switch {
@@ -78,9 +76,6 @@ func (c *comparer) compareNotebooks(x, y *source) Result {
 	}
 	return result
 }
-
-// ofProcess matches what changes with each kernel: "<Line2D at 0x7f3a5c1b2e50>", and the paths of cells in warnings.
-var ofProcess = lazyregexp.New(` at 0x[0-9a-fA-F]{6,16}>|(/[\w.-]+)*/ipykernel_\d+/`)
 
 // equalJSON compares two parts of notebooks. It calls accept for the texts and numbers that differ.
 func equalJSON(a, b any, accept func(p, q string) bool) bool {

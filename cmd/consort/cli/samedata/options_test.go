@@ -23,79 +23,20 @@ func compareTexts(t *testing.T, o Options, a, b string) Result {
 	return got
 }
 
-// The lines are invented. Each @ is a digit that changes. The jobs ran on 1 and 2 January 2026, at 9:00 UTC.
-func TestLogsAndTables(t *testing.T) {
-	o := Options{Name: "obs.log", Tolerance: 1e-3}
-	for i := range o.Ran {
-		start := time.Date(2026, 1, 1+i, 9, 0, 0, 0, time.UTC)
-		o.Ran[i] = Period{start, start.Add(time.Minute)}
-	}
-	for want, texts := range map[Verdict][]string{
-		SameData: {
-			"2026-01-0@ 10:00:00,12@ step 1\n",
-			"2026-01-0@ 10:00:00,12@ - fit.model - INFO - chi2 = 1.5\n",
-			"2026-01-0@ 10:00:00.12@ | INFO     | __main__:fit:7 - done\r\n",
-			"2026-01-0@ 10:00:00\tINFO\ttclean::::casa\tBegin Task\n",
-			"'2026-01-0@ 10:00:00,123', 'fit', 'INFO', 'done'\n",
-			"INFO:2026-01-0@ 10:00:00,123:done\n",
-			"Jan  @ 10:00:00 node fit[7]: step 1\n",
-			"[2026-01-0@T10:00:00+01:00] step 1\n",
-			"[10:00:0@] starting\n",
-			"2026-01-0@T09:00:00Z starting the fit\n2026-01-0@T09:00:01Z took 3 steps\n",
-			"Thu Jan  @ 09:00:00 UTC 2026: done\n",
-		},
-		Different: {
-			"2026-01-0@ 10:00:00,123 INFO chi2 = 1.@\n",
-			"2026-01-0@ 10:00:00,123 INFO transit at 2026-01-0@ 10:00:00\n",
-			"2026-01-01 10:00:00,12@\n",
-			"2026-01-01 10:00:00,12@,INFO\n",
-			"2020-01-01 10:00:00,43@ Eros\n",
-			"2026-01-0@T10:00:00,Vega,clear\n",
-			"2026-01-0@T10:00:00\tVega\tclear\n",
-			"2026-01-0@ 10:00:00 Vega 0.03\n2026-01-01 10:00:00 alpha Cen 0.01\n",
-			"2026-01-0@ 10:00:00 M31 clear\n",
-			"2026-01-0@ 10:00:00 1.5\n",
-			"2026-03-0@ 10:00:00 transit begins\n",
-			"[2026-03-0@ 10:00:00] transit begins\n",
-			"2020-01-0@ 10:00:00 M31 ERROR clouds\n",
-			"time level text\n2026-01-0@T10:00:00 INFO clouds\n",
-			"10:00:0@ Vega\n",
-			"May 0@ 09:30:05 WASP-12b ingress: airmass 1.2\n",
-			"[05/0@/2021 09:30:05] ingress begins\n",
-			"2021-05-0@ 09:30:05 INFO flare 12.3\n",
-			"# processed with flat 2021-05-0@\n1\n",
-			"[01:1@:00] ingress begins\n",
-			"# date: 2019-03-0@T03:00:00\n1\n",
-			`<VOTABLE><RESOURCE><PARAM name="date" value="2019-03-0@"/></RESOURCE></VOTABLE>`,
-			"10:00:01.0000@ +20:00:00\n",
-			"1 2\n# 2026-01-0@ 10:00:00\n3 4\n",
-			"# date: 2026-01-0@\n1\n",
-			"# generated with epoch 2026-01-0@\n1\n",
-		},
+// The lines are invented. Each @ is a digit that changes.
+func TestTimesInTextsAreData(t *testing.T) {
+	for _, text := range []string{
+		"2026-01-0@ 10:00:00,12@ - fit.model - INFO - chi2 = 1.5\n",
+		"Jan  @ 10:00:00 node fit[7]: step 1\n",
+		"[10:00:0@] starting\n",
+		"# created 2026-01-0@T10:00:00Z\n1\n",
+		"2026-01-0@T10:00:00,Vega,clear\n",
+		"10:00:01.0000@ +20:00:00\n",
+		`<VOTABLE><RESOURCE><PARAM name="date" value="2019-03-0@"/></RESOURCE></VOTABLE>`,
 	} {
-		for _, text := range texts {
-			got := compareTexts(t, o, strings.ReplaceAll(text, "@", "1"), strings.ReplaceAll(text, "@", "2"))
-			if got.Verdict != want {
-				t.Errorf("%q: got %v, want %v", text, got, want)
-			}
-		}
-	}
-
-	o.Name = "logs/jobs.log"
-	for text, want := range map[string]Verdict{
-		"2026-01-0@ 10:00:00.12345@ step 1 done\n": SameData,
-		"Thu Jan  @ 09:00:00 UTC 2026\n":           SameData,
-		"01/0@/2026 10:00:00 AM step 1\n":          SameData,
-		"0@-Jan-26 10:00:00 - step 1\n":            SameData,
-		"[10:00:0@] step 1\n":                      SameData,
-		"2026-01-0@ 10:00:00,12@,INFO,done\n":      SameData,
-		"2026-01-0@ 10:00:00 1.5e3\n":              Different,
-		"2019-01-0@ 10:00:00 flare 3.2\n":          Different,
-		"2026-01-01 10:00:00,12@\n":                Different,
-	} {
-		got := compareTexts(t, o, strings.ReplaceAll(text, "@", "1"), strings.ReplaceAll(text, "@", "2"))
-		if got.Verdict != want {
-			t.Errorf("%q in a log: got %v, want %v", text, got, want)
+		got := compareTexts(t, Options{Tolerance: 1e-3}, strings.ReplaceAll(text, "@", "1"), strings.ReplaceAll(text, "@", "2"))
+		if got.Verdict != Different {
+			t.Errorf("%q: got %v, want different", text, got)
 		}
 	}
 }
@@ -111,7 +52,7 @@ func TestTolerance(t *testing.T) {
 		{"1.2345678D+10", "1.2345679D+10", within},
 		{"2460000.5", "2460000.500000001", within},
 		{cell("1.5"), cell("1.5000001"), within},
-		{cell("<A at 0x7f3a5c1b2e50>"), cell("<A at 0x7f3a5c1b2e58>"), "identical data"},
+		{cell("<A at 0x7f3a5c1b2e50>"), cell("<A at 0x7f3a5c1b2e58>"), "different: cell 1"},
 		{"1.5\n1.5", "1.5000001\n1.6", "different"},
 		{"1.5 a", "1.5000001 b", "different"},
 		{"1.5\n", "1.5000001\n2\n", "different"},
@@ -185,7 +126,7 @@ func TestArchives(t *testing.T) {
 			"members": {allowance: freeBytes, members: maxMembers},
 		} {
 			c.ctx = t.Context()
-			got, err := c.compare("", strings.NewReader(pack(1, large)), strings.NewReader(pack(2, large)))
+			got, err := c.compare(strings.NewReader(pack(1, large)), strings.NewReader(pack(2, large)))
 			if err != nil || !strings.Contains(got.Reason, "too large") {
 				t.Errorf("%s at the limit of %s: got %v, %v; want too large", kind, limit, got, err)
 			}

@@ -2,7 +2,8 @@
 // VOTables with different formatting, and texts with other line ends, also inside of archives. It shows whether a repeated
 // job had the same results.
 //
-// Files of other formats, and damaged ones, are the same only if their bytes are.
+// Each rule follows from a format that the file itself declares. None guesses what a text means, such as the time in a
+// log. Files of other formats, and damaged ones, are the same only if their bytes are.
 package samedata
 
 import (
@@ -105,14 +106,9 @@ func (r remarks) result() Result {
 	return Result{Verdict: SameData, Reason: "the files differ only in " + strings.Join(r, ", ")}
 }
 
-// Options says what is known about two files, and how exact they must be.
+// Options says how exact two files must be.
 type Options struct {
 	Tolerance float64 // the largest relative difference of numbers that is accepted
-
-	// These help to tell a log from a table. They may be empty.
-	Name  string
-	Ran   [2]Period    // the jobs that wrote the files
-	Since [2]time.Time // the start of their earliest steps, whose logs and headers they can pass on
 }
 
 // comparer is one comparison, with all members of archives.
@@ -131,7 +127,7 @@ type comparer struct {
 // read.
 func (o Options) Compare(ctx context.Context, a, b io.Reader) (Result, error) {
 	c := &comparer{Options: o, ctx: ctx, started: time.Now(), allowance: freeBytes}
-	result, err := c.compare(o.Name, meteredReader{a, c, maxRatio}, meteredReader{b, c, maxRatio})
+	result, err := c.compare(meteredReader{a, c, maxRatio}, meteredReader{b, c, maxRatio})
 	result.Largest = c.gaps.largest
 	if result.Verdict != WithinTolerance {
 		return result, err
@@ -156,9 +152,9 @@ func (c *comparer) withoutTolerance(r Result, things string) Result {
 	return r
 }
 
-func (c *comparer) compare(name string, a, b io.Reader) (Result, error) {
+func (c *comparer) compare(a, b io.Reader) (Result, error) {
 	x, y := newSource(a), newSource(b)
-	result, err := c.compareUnpacked(name, x, y)
+	result, err := c.compareUnpacked(x, y)
 	if err := errors.Join(x.readRest(), y.readRest()); err != nil {
 		return Result{}, err
 	}
@@ -176,13 +172,13 @@ func (c *comparer) compare(name string, a, b io.Reader) (Result, error) {
 }
 
 // compareUnpacked compares what gzip has packed, and other files as they are.
-func (c *comparer) compareUnpacked(name string, a, b *source) (Result, error) {
+func (c *comparer) compareUnpacked(a, b *source) (Result, error) {
 	x, errX := c.unpacked(a)
 	y, errY := c.unpacked(b)
 	if err := cmp.Or(errX, errY); err != nil {
 		return Result{}, err
 	}
-	result, err := c.compareContents(name, x, y)
+	result, err := c.compareContents(x, y)
 	if err := x.readRest(); err != nil {
 		return Result{}, err
 	}
@@ -195,7 +191,7 @@ func (c *comparer) compareUnpacked(name string, a, b *source) (Result, error) {
 	return result, err
 }
 
-func (c *comparer) compareContents(name string, x, y *source) (Result, error) {
+func (c *comparer) compareContents(x, y *source) (Result, error) {
 	format := x.format()
 	both := func(start string) bool { return x.beginsWith(start) && y.beginsWith(start) }
 	picture := func(r Result) (Result, error) { return c.withoutTolerance(r, "pictures"), nil }
@@ -229,9 +225,9 @@ func (c *comparer) compareContents(name string, x, y *source) (Result, error) {
 	case format == table.Unknown:
 		return c.withoutTolerance(bytesDiffer, "files of this format"), nil
 	case x.isHTML():
-		return c.compareHTML(name, x, y)
+		return c.compareHTML(x, y)
 	}
-	return c.compareText(name, x, y)
+	return c.compareText(x, y)
 }
 
 var (

@@ -32,7 +32,7 @@ type tag struct{ startTag, endTag, directive string }
 // processing instructions, prefixes of namespaces, the order of attributes, white space around text, and when and
 // where the file was made. A piece of text may have up to maxBytes.
 func (c *comparer) compareVOTable(x, y io.Reader, maxBytes int) (Result, error) {
-	a, b := c.newEventReader(x, maxBytes), c.newEventReader(y, maxBytes)
+	a, b := newEventReader(x, maxBytes), newEventReader(y, maxBytes)
 	result := sameData
 	for {
 		p, err := a.next()
@@ -81,7 +81,6 @@ func (e *event) difference(o *event) string {
 
 // eventReader reads a document as events.
 type eventReader struct {
-	options *Options
 	decoder *xml.Decoder
 	limiter *tokenLimiter
 	open    []string
@@ -89,8 +88,8 @@ type eventReader struct {
 	fields  strings.Builder // its FIELD elements
 }
 
-func (c *comparer) newEventReader(s io.Reader, maxBytes int) *eventReader {
-	t := &eventReader{options: &c.Options, limiter: &tokenLimiter{source: s, maxBytes: maxBytes}}
+func newEventReader(s io.Reader, maxBytes int) *eventReader {
+	t := &eventReader{limiter: &tokenLimiter{source: s, maxBytes: maxBytes}}
 	t.decoder = usertext.NewXMLDecoder(t.limiter)
 	return t
 }
@@ -141,7 +140,7 @@ func (t *eventReader) next() (event, error) {
 			if len(t.open)+skipped >= xmltext.MaxDepth {
 				return event{}, xmltext.ErrDepth
 			}
-			if skipped > 0 || t.isCreationInfo(&token) {
+			if skipped > 0 || isCreationInfo(&token) {
 				skipped++
 				continue
 			}
@@ -213,24 +212,18 @@ func meaningfulAttributes(attrs []xml.Attr) []xml.Attr {
 	return kept
 }
 
-// creationNames are usual names of parameters that contain the time at which a file was made, if they have no UCD.
-var creationNames = []string{"date", "created", "creationdate", "creation_date", "creation-date", "creationtime",
-	"creation_time", "timestamp"}
-
 // isCreationInfo reports whether an element describes when, where or by whom the file was made. These are a PARAM or
-// INFO with the UCD time.creation, the run time of a program (Source-Extractor: time.event.end;meta.software), its
-// User, Host and Path, and outside of tables an element with one of the usual names.
-func (t *eventReader) isCreationInfo(e *xml.StartElement) bool {
+// INFO with the UCD time.creation, the run time of a program (Source-Extractor: time.event.end;meta.software), and
+// its User, Host and Path. A name without a UCD, such as "date", can be that of an observation.
+func isCreationInfo(e *xml.StartElement) bool {
 	if e.Name.Local != "PARAM" && e.Name.Local != "INFO" {
 		return false
 	}
-	var name, ucd, value string
+	var name, ucd string
 	for _, a := range e.Attr {
 		switch a.Name.Local {
 		case "name":
 			name = strings.ToLower(a.Value)
-		case "value":
-			value = a.Value
 		case "ucd":
 			ucd = strings.ToLower(a.Value)
 		}
@@ -244,8 +237,5 @@ func (t *eventReader) isCreationInfo(e *xml.StartElement) bool {
 	case ucd == "meta.curation" && (name == "user" || name == "host"), ucd == "meta.dataset" && name == "path":
 		return true
 	}
-	if name == "date" && !t.options.mayBeOfRun(value) { // such as the date of an observation
-		return false
-	}
-	return ucd == "" && !slices.Contains(t.open, "TABLE") && slices.Contains(creationNames, name)
+	return false
 }

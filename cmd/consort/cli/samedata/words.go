@@ -91,15 +91,3 @@ func (c *comparer) compareWords(p, q string) (onlyNumbers bool) {
 }
 
 func distance(a, b int) int { return max(a-b, b-a) }
-
-// hasNumber reports whether a word of a text is one.
-func hasNumber(text string) bool {
-	for text != "" {
-		var word string
-		word, text = cutWord(text)
-		if _, ok := parseNumber(strings.TrimSuffix(word, ".")); ok {
-			return true
-		}
-	}
-	return false
-}
