@@ -30,7 +30,6 @@ func (r *reproduction) report(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.run.AcceptRebuilt(subjects)
 	r.saySteps(r.run.Steps)
 	accepted := r.sayTolerance()
 
@@ -42,7 +41,7 @@ func (r *reproduction) report(ctx context.Context) error {
 	r.saySubjects(subjects)
 	status := r.status(subjects)
 	if err == nil && status == nil {
-		r.say("Reproduced: %s%s.", subjectsSummary(subjects), rebuiltSummary(r.run.Steps))
+		r.say("Reproduced: %s%s.", subjectsSummary(subjects), otherDifferences(r.run.Steps))
 	}
 	if r.output == jsonFormat {
 		err = errors.Join(err, r.printJSON(reproductionReport{
@@ -53,23 +52,27 @@ func (r *reproduction) report(ctx context.Context) error {
 	return cmp.Or(err, status)
 }
 
-func rebuiltSummary(steps []*reproduce.Step) string {
+// otherDifferences names the files that differ although all subjects are the same.
+func otherDifferences(steps []*reproduce.Step) string {
 	var names []string
 	for _, s := range steps {
 		for _, f := range s.Files {
-			if f.Word == reproduce.Rebuilt && !slices.Contains(names, f.Title()) {
-				names = append(names, f.Title())
+			if f.Word == reproduce.Different {
+				names = append(names, f.Name)
 			}
 		}
 	}
-
-	switch len(names) {
-	case 0:
+	if len(names) == 0 {
 		return ""
-	case 1:
-		return "; " + names[0] + " was built again, with other bytes"
 	}
-	return "; " + project.Some(names) + " were built again, with other bytes"
+
+	count := study.Count(len(names), "other file")
+	verb := "are"
+	if len(names) == 1 {
+		verb = "is"
+	}
+	slices.Sort(names)
+	return fmt.Sprintf("; %s %s different: %s", count, verb, project.Some(slices.Compact(names)))
 }
 
 func verdictLine(f reproduce.FileVerdict) string {
@@ -113,6 +116,11 @@ func (r *reproduction) saySubjects(subjects []reproduce.SubjectVerdict) {
 		}
 		r.saySome("  ", 5, lines)
 	}
+
+	isDifferentStep := func(s reproduce.SubjectVerdict) bool { return s.IsStep && s.Word == reproduce.Different }
+	if slices.ContainsFunc(subjects, isDifferentStep) {
+		r.say("The crate was created for a whole job or sweep, so its logs count too. An author can name single files instead.")
+	}
 }
 
 func verdictCounts(counts map[reproduce.Word]int) string {
@@ -138,7 +146,7 @@ func (r *reproduction) saySteps(steps []*reproduce.Step) {
 		if s.Jobs > 1 && s.Ran() > s.Identical {
 			counts += ": " + verdictCounts(map[reproduce.Word]int{
 				reproduce.Identical: s.Identical, reproduce.SameData: s.SameData, reproduce.WithinTolerance: s.WithinTolerance,
-				reproduce.Rebuilt: s.Rebuilt, reproduce.Different: s.Different, reproduce.NotCompared: s.NotCompared,
+				reproduce.Different: s.Different, reproduce.NotCompared: s.NotCompared,
 			})
 		}
 		line := fmt.Sprintf("Step %d, %s: %s", i+1, s.Title, s.Word)
@@ -209,23 +217,35 @@ func (r *reproduction) sayTolerance() float64 {
 	return largest
 }
 
-// status returns nil if all was compared and accepted.
+// status returns nil if all subjects are the same, and nothing puts that in doubt. Other files may differ.
 func (r *reproduction) status(subjects []reproduce.SubjectVerdict) error {
+	var isDifferent, isUncompared, usesCopy, hasFailed, hasObstacles bool
+	for _, s := range subjects {
+		isDifferent = isDifferent || s.Word == reproduce.Different
+		isUncompared = isUncompared || !s.Word.IsSame()
+		usesCopy = usesCopy || s.AuthorsCopy != ""
+	}
 	steps := r.run.Steps
-	summary := ofStranger(subjectsSummary(subjects))
-	if i := firstDifferentStep(steps); i >= 0 {
-		return fmt.Errorf("%s; the first step that differs is %d, the %s", summary, i+1, ofStranger(steps[i].Title))
+	for _, s := range steps {
+		hasFailed = hasFailed || len(s.Failures) > 0
+		hasObstacles = hasObstacles || len(s.Obstacles) > 0
 	}
 
-	empty := slices.IndexFunc(steps, func(s *reproduce.Step) bool { return !s.Word.IsSame() })
+	summary := ofStranger(subjectsSummary(subjects))
+	first := firstDifferentStep(steps)
+	if first >= 0 {
+		summary += fmt.Sprintf("; the first step that differs is %d, the %s", first+1, ofStranger(steps[first].Title))
+	}
 	switch {
+	case isDifferent || hasFailed:
+		return errors.New(summary)
 	case len(r.run.Crate.Gaps) > 0:
-		summary += "; nothing differs in the steps that ran, but the crate lacks a step"
-	case slices.ContainsFunc(steps, func(s *reproduce.Step) bool { return len(s.Obstacles) > 0 }):
-		summary += "; nothing differs, but not all jobs could run"
-	case empty >= 0:
-		summary += fmt.Sprintf("; nothing was compared in step %d", empty+1)
-	case !slices.ContainsFunc(subjects, func(s reproduce.SubjectVerdict) bool { return !s.Word.IsSame() }):
+		summary += "; the crate lacks a step"
+	case hasObstacles:
+		summary += "; not all jobs could run"
+	case isUncompared: // the summary says so
+	case usesCopy && first >= 0: // the copy can have kept the difference from the subject
+	default:
 		return nil
 	}
 	return &statusError{status: exitIncomplete, message: summary}

@@ -19,16 +19,13 @@ func TestCrateOfCompiledCode(t *testing.T) {
 	u.ok(in+crateOf+"answer --dry-run", "!empty directories")
 	u.ok(in+crateOf+"answer", "make needs them to exist: unused.h\n", "(add with --with): ms.tex\n")
 	wantNotInCrate(u, "Sadr")
-	u.ok(in+runCrate, "job of make: built again", "Reproduced: answer is the same; model was built again",
-		"!different", "!had more files", "!left out", "!would run 1", "!core hours")
+	u.ok(in+runCrate, "job of make: different", "model: different; the bytes differ; a compiled file can contain the time",
+		"Reproduced: answer is the same; 1 other file is different: model.", "!left out", "!would run 1", "!core hours")
 	u.want(1, in+"echo n | consort reproduce --site local ~/s.crate.zip", "would run 1 of 1 job", "Software: no packages")
 	u.ok(in+"consort reproduce --check ~/s.crate.zip", "left out: 1 file of the project", "left out: the dependencies")
 
-	u.want(1, in+crateOf+"model; "+runCrate, "model is different", "!built again")
+	u.want(1, in+crateOf+"model; "+runCrate, "model is different")
 	u.want(1, in+crateOf+"answer --without unused.h; "+runCrate, "No rule to make target", "had more files")
-
-	u.ok(in + `consort run sh -c './model >answer; date +%N >stamp'`)
-	u.want(1, in+crateOf+"answer; "+runCrate, "answer is the same; the first step that differs is 1", "!built again")
 }
 
 func TestUnreadFilesAreNamedAfterAFailure(t *testing.T) {

@@ -151,7 +151,7 @@ func secretsNeedConsent(u *user) {
 	u.want(1, in+askingExport+"fig --without loign.yaml --allow-secrets", "matches no file", "not confirmed")
 	u.ok(in+crateOf+"fig --without login.yaml --without '*.log'", "may not run")
 	wantNotInCrate(u, "Betelgeuse42")
-	u.want(1, in+runCrate, "fig: identical", "read or may have read them (supply them with --input FILE): login.yaml")
+	u.ok(in+runCrate, "fig: identical", "run.log: different", "read or may have read them (supply them with --input FILE): login.yaml")
 	u.ok(in+runCrate+" --input login.yaml", "uses your file from --input", "fig: identical", "!different")
 
 	u.want(1, in+"consort run env ADS_TOKEN=Deneb1234567 sh -c 'echo 1 >one' /home/ada/in /Users/Mead/in; USER=ada "+crateOf+"one",
@@ -249,7 +249,7 @@ func TestCrateOfUnseenOutputs(t *testing.T) {
 	const missing = "changed or deleted (leave out with --without): "
 	u.ok(in+crateOf+"fig", "no later step has read (add with --with): .cache, .cookies\n", missing+"draft, notes\n")
 	wantNotInCrate(u, "Sadr")
-	u.ok(in+runCrate, "fig: identical", ".cookies: not compared", "leaves out this hidden file", "!different")
+	u.ok(in+runCrate, "fig: identical", ".cookies: different", "leaves out this hidden file")
 
 	u.ok(in+crateOf+"fig --with .cookies --dry-run", "1-get/.cookies", "1-get/.index", "!1-get/.cache", missing+".cookies, ")
 	u.ok(in+export+"fig --dry-run", "!1-get/.cookies", "no later step has read")

@@ -88,7 +88,8 @@ func fileNotWrittenAgain(u *user) {
 	in := enter("once")
 	u.ok(in + `echo 'case $CONSORT_CORES in 1) echo once >table;; esac' >once.sh; echo 'wc table >count' >count.sh
 		consort run once.sh; consort run count.sh; ` + export + "count")
-	u.want(1, in+runCrate+" --cores 2", "author's copy, because the earlier step did not write the file this time: table")
+	u.want(3, in+runCrate+" --cores 2", "author's copy, because the earlier step did not write the file this time: table",
+		"count is the same, but made from the author's copy of a file; the first step that differs is 1")
 }
 
 func replacedFiles(u *user) {

@@ -29,7 +29,7 @@ func TestStreamsAreInputAndOutput(t *testing.T) {
 	u.ok(in+crateOf+"table.dat"+reproduce+"; cmp s-reproduced/table.dat paper/table.dat", "identical", "!not compared")
 
 	u.ok(in+`consort run sh -c 'date +%N; echo same >other' >run.log; `+crateOf+"other", "saved standard output")
-	u.ok("cd ~; consort reproduce --site local --yes s.crate.zip", "!different")
+	u.ok("cd ~; consort reproduce --site local --yes s.crate.zip", "other is the same; 1 other file is different: run.log")
 
 	u.ok(in+"cd sub; consort run -d out sort -r <../input.dat >../up.dat; sort -r ../input.dat | cmp - ../up.dat; find .; consort prov show ../up.dat",
 		"!Warning", "!out/")

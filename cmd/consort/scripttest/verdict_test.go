@@ -2,6 +2,18 @@ package scripttest
 
 import "testing"
 
+func TestVerdictOnAWholeStep(t *testing.T) {
+	u := atDev(t)
+	in := enter("logged")
+	u.ok(in + `consort run --name s --each n=1,2 sh -c 'echo $0 >y; date +%N >run.log' {n}`)
+	u.want(1, in+export+"sweep:s; "+runCrate, "the output of the sweep s is different", "logs count too")
+	u.ok(in+crateOf+"s/*/y --yes; "+runCrate, "2 other files are different: run.log.")
+
+	in = enter("hidden")
+	u.ok(in+`consort run --name h --each n=1 sh -c 'echo $0 >y; date +%N >.cache' {n}; `+crateOf+"sweep:h --yes; "+runCrate,
+		".cache: different", "Reproduced: the output of the sweep h is the same; 1 other file is different: .cache.")
+}
+
 // The scripts write other results with two cores, as they might with another processor.
 func TestVerdictIsAboutTheFigure(t *testing.T) {
 	u := atDev(t)
@@ -9,18 +21,19 @@ func TestVerdictIsAboutTheFigure(t *testing.T) {
 
 	in := enter("rounding")
 	u.ok(in + `echo 'echo picture >f.pdf; echo 1.50000000$CONSORT_CORES >a.txt
-		date "+%F %T,00$CONSORT_CORES step 1" >run.log; tar czf a.tar.gz run.log' >fit.sh
+		date "+%F %T,00$CONSORT_CORES INFO step 1" >run.log; tar czf a.tar.gz --mtime=@$CONSORT_CORES f.pdf' >fit.sh
 		consort run fit.sh; ` + export + "f.pdf")
-	u.want(1, in+elsewhere, "f.pdf: identical", "4 files: 1 different, 2 the same data, 1 identical",
-		"a.txt: different", "with --tolerance 1e-09")
-	u.ok(in+elsewhere+" --tolerance 1e-9 -o json", "reuses 1 row", "job of fit: within tolerance",
+	u.ok(in+elsewhere, "f.pdf: identical", "4 files: 2 different, 1 the same data, 1 identical", "run.log: different",
+		"Reproduced: f.pdf is the same; 2 other files are different: a.txt, run.log.")
+	u.want(1, in+export+"a.txt; "+elsewhere, "a.txt is different", "with --tolerance 1e-09", "!logs count too")
+	u.ok(in+elsewhere+" --tolerance 1e-9 -o json", "reuses 1 row", "a.txt is the same within the tolerance",
 		`"largestAccepted": 6.66`, `"name": "run.log"`, `"same": true`)
 	for _, bad := range []string{"-1", "1", "nan", "1%"} {
 		u.want(2, in+runCrate+" --tolerance="+bad, "--tolerance must be at least 0 and less than 1")
 	}
 
 	u.want(3, enter("printed")+`consort run --name h0 --each n=1 sh -c 'date +%N; mkdir out; touch done' {n}; `+export+"sweep:h0; "+runCrate,
-		"sweep h0: not compared", "nothing was compared in step 1", "!identical")
+		"sweep h0: not compared", "sweep h0 is not compared", "!identical")
 
 	in = enter("failing")
 	u.ok(in + `echo '[ $CONSORT_CORES = 1 ] && echo 1 >a' >one.sh; echo 'wc a >b; echo 2 >note' >two.sh

@@ -24,8 +24,7 @@ type Word string
 // The words of docs/reference/crates.md.
 const (
 	Different       Word = "different"
-	Failed          Word = "failed"      // of a file; its job is Different
-	Rebuilt         Word = "built again" // see AcceptRebuilt
+	Failed          Word = "failed" // of a file; its job is Different
 	WithinTolerance Word = "within tolerance"
 	SameData        Word = "the same data"
 	Identical       Word = "identical"
@@ -35,13 +34,13 @@ const (
 )
 
 // Words is ordered: a job or a step gets the first word that one of its parts has.
-var Words = []Word{Different, Failed, Rebuilt, WithinTolerance, SameData, Identical, NotCompared, Empty, NotRun}
+var Words = []Word{Different, Failed, WithinTolerance, SameData, Identical, NotCompared, Empty, NotRun}
 
 func (w Word) outranks(other Word) bool { return slices.Index(Words, w) < slices.Index(Words, other) }
 
 // IsSame reports whether something was compared, and accepted.
 func (w Word) IsSame() bool {
-	return w == Identical || w == SameData || w == WithinTolerance || w == Rebuilt
+	return w == Identical || w == SameData || w == WithinTolerance
 }
 
 // Verdict compares the jobs of a step with their records.
@@ -52,7 +51,6 @@ type Verdict struct {
 	Identical       int `json:"identical"`
 	SameData        int `json:"sameData"`
 	WithinTolerance int `json:"withinTolerance"`
-	Rebuilt         int `json:"builtAgain,omitempty"`
 	Different       int `json:"different"`
 	NotCompared     int `json:"notCompared"`
 
@@ -69,7 +67,7 @@ type Verdict struct {
 
 // Ran returns the number of jobs that have a verdict.
 func (v *Verdict) Ran() int {
-	return v.Identical + v.SameData + v.WithinTolerance + v.Rebuilt + v.Different + v.NotCompared
+	return v.Identical + v.SameData + v.WithinTolerance + v.Different + v.NotCompared
 }
 
 func (v *Verdict) addJob(word Word, example string) {

@@ -33,7 +33,7 @@ type FileVerdict struct {
 	recorded userapi.RecordFile
 	gap      samedata.Gap
 
-	isCompiled bool // both files are
+	isUnpublished bool // a hidden file or saved standard output that the crate leaves out
 }
 
 // Title returns the name with the row.
@@ -138,10 +138,12 @@ func (r *Run) compareJobs(ctx context.Context, step int, old, j *userapi.JobReco
 		case j.Expired || b.SHA256 == "":
 			f = f.with(Different, "the bytes differ; the data are not compared, because the server does not have "+
 				"the new file (use another --name to run again)")
-		case !r.has(a.SHA256) && filelist.IsHiddenOutput(script.ResultPath("", a.Path)): // such as a cache, which the author has never seen
-			f = f.with(NotCompared, "the bytes differ, but the crate leaves out this hidden file")
-		case !r.has(a.SHA256) && source.Definition.Script != nil && a.Path == source.Definition.Script.Stdout: // often a log
-			f = f.with(NotCompared, "the bytes differ, but the crate leaves out this saved standard output")
+		case !r.has(a.SHA256) && filelist.IsHiddenOutput(script.ResultPath("", a.Path)):
+			f = f.with(Different, "the bytes differ; the crate leaves out this hidden file")
+			f.isUnpublished = true
+		case !r.has(a.SHA256) && source.Definition.Script != nil && a.Path == source.Definition.Script.Stdout:
+			f = f.with(Different, "the bytes differ; the crate leaves out this saved standard output")
+			f.isUnpublished = true
 		case !r.has(a.SHA256):
 			f = f.with(Different, "the bytes differ; the data are not compared, because the crate has only the "+
 				"file's SHA-256 (supply the original with --input)")
@@ -186,7 +188,9 @@ func (r *Run) compareFiles(ctx context.Context, f *FileVerdict, j *userapi.JobRe
 
 	f.Word = wordOf[result.Verdict]
 	f.Reason = cmp.Or(result.Reason, "only timestamps or formatting differ")
-	f.isCompiled = IsCompiled(a) && IsCompiled(b)
+	if f.Word == Different && IsCompiled(a) && IsCompiled(b) {
+		f.Reason += "; a compiled file can contain the time or the directory of its build"
+	}
 	f.Relative = result.Relative
 	f.gap = result.Largest
 	if f.gap.Exceeds(samedata.Gap{}) {

@@ -39,7 +39,7 @@ func (r *Run) Subjects() (all []SubjectVerdict, _ error) {
 }
 
 func (s *Step) asSubject() FileVerdict {
-	v := FileVerdict{Name: s.Title, Word: s.Word}
+	v := FileVerdict{Name: s.Title, Word: s.publishedWord()}
 	if s.Ran() < s.Jobs {
 		v.Reason = fmt.Sprintf("%d of %s ran", s.Ran(), study.Count(s.Jobs, "job"))
 	}
@@ -47,6 +47,20 @@ func (s *Step) asSubject() FileVerdict {
 		v.AuthorsCopy = cmp.Or(v.AuthorsCopy, f.AuthorsCopy)
 	}
 	return v
+}
+
+// publishedWord is the verdict on a step without the files that a crate of a whole step is not made for.
+func (s *Step) publishedWord() Word {
+	if s.Word != Different || len(s.Failures) > 0 {
+		return s.Word
+	}
+	word := NotCompared
+	for _, f := range s.Files {
+		if !f.isUnpublished && f.Word.outranks(word) {
+			word = f.Word
+		}
+	}
+	return word
 }
 
 func (r *Run) fileSubject(subject rocrate.Subject) (FileVerdict, error) {
