@@ -101,7 +101,7 @@ func TestNotebookRuns(t *testing.T) {
 
 	u.ok("consort run --env BAND=r nb/analysis.ipynb; cmp nb/analysis.ipynb "+testdata("analysis.ipynb"),
 		"band r", "!home directory", "!Debugger")
-	u.ok(export+"nb/analysis.executed.ipynb; consort reproduce --site local -y ~/s.crate.zip", "identical")
+	u.ok(export+"nb/analysis.executed.ipynb; consort reproduce --site local -y ~/s.crate.zip", "analysis.executed.ipynb is the same")
 
 	const exits = `echo '{"nbformat": 4, "nbformat_minor": 4, "metadata": {}, "cells": [{"cell_type": "code", "metadata": {},
 		"outputs": [], "execution_count": null, "source": "import os, sys; sys.exit(int(os.environ[\"N\"]))"}]}' >e.ipynb; `
