@@ -51,12 +51,12 @@ code first.
 The last line is the verdict on the files for which the crate was created. A different CPU can change the last digits of
 numbers; to accept that, repeat the command with --tolerance 1e-9. The jobs do not run again.
 
-The exit status follows those files. Other files that differ, such as a log, are only reported. In a crate of a whole job or
-sweep, the logs count too.
+The exit status follows those files. Other files that differ, such as a log, are only reported. In a crate of a whole
+job or sweep, the logs count too.
 
 Exit status: 0 they are the same; 1 one of them differs, a job fails, or the crate is not consistent; 3 the test is
-incomplete: one of them was not compared, some jobs could not run, a step is missing, the author's copy of a file was used
-while another file differs, or with --check a job has no signature.`
+incomplete: one of them was not compared, some jobs could not run, a step is missing, the author's copy of a file was
+used while another file differs, or with --check a job has no signature.`
 
 // reproduction is one "consort reproduce".
 type reproduction struct {
