@@ -100,7 +100,6 @@ func (c *crateExport) run(ctx context.Context, args []string) (err error) {
 	e.Notef = c.notifyLine
 	e.Warnf = c.insist
 	e.DryRun = c.dryRun
-	e.Shell = c.statusShell()
 	e.Data = e.Data || e.AllFiles
 	e.SweepOfTable = c.savedTables().read
 	e.Scanner = c.newScanner()

@@ -71,12 +71,14 @@ func (r *scriptRun) prepareStep(ctx context.Context) {
 	step := origin.Step
 	if printed := streams.Path(r.Out); printed != "" {
 		step.PrintedTo, _ = filepath.Rel(step.Dir, printed) // a file on another drive gets no hint
+		step.PrintedAt = streams.Stat(r.Out).Size()
 		if origin.Stdout == "" {
 			r.forgetEmptiedOutput(printed)
 		}
 	}
 	step.Federation = r.federation
 	step.Inputs = r.script.Inputs(ctx, config.ExpandHome(strings.TrimPrefix(r.flags.rows, "@")))
+	delete(step.Inputs.Files, streams.Path(r.Err)) // this command's own messages change that file
 	if _, isFile := step.Inputs.Files[origin.Main]; isFile {
 		step.Main = origin.Main
 	}

@@ -176,7 +176,6 @@ func (r *scriptRun) finishJob(ctx context.Context, job *userapi.Job, origin *rec
 			return err
 		}
 	}
-	r.warnOfUnbuiltEdits(ctx, job, origin)
 	r.warnOfMissingGit(job, origin)
 	r.explainFailure(ifFailed(job), origin)
 

@@ -1,19 +1,16 @@
 package cli
 
 import (
-	"context"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/hashindex"
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/joblog"
 	"consort/cmd/consort/cli/news"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/receive"
-	"consort/cmd/consort/cli/status"
 	"consort/shared/definition"
 	"consort/shared/delivery"
 	"consort/shared/filelist"
@@ -50,21 +47,6 @@ func (r *scriptRun) warnOfLacking(in *history.Inputs) {
 	r.insist(`Warning: the job does not get these files, which an earlier run has read: %s. If they are no longer `+
 		`needed, run "consort status --ignore %s" afterwards. Otherwise add %s%s`,
 		project.Some(slices.Sorted(maps.Keys(in.Lacking))), shellword.Quote(paths[0]), withOptions(paths), orInFile(paths))
-}
-
-// warnOfUnbuiltEdits says that make has succeeded, but has ignored an edit.
-func (r *scriptRun) warnOfUnbuiltEdits(ctx context.Context, job *userapi.Job, origin *receive.Origin) {
-	if job.Phase != string(uws.Completed) || !origin.Step.IsMake() {
-		return
-	}
-	top := origin.Step.Project
-	hashes := hashindex.Open(r.stateDir(), top)
-	defer hashes.Save()
-
-	p := status.New(origin.Record, top, realPath("."))
-	for _, warning := range p.UnbuiltEdits(ctx, history.NewDisk(hashes), "", job.ID) {
-		r.news.Warnf("Warning: %s", safeLine(warning))
-	}
 }
 
 // warnOfMissingGit is for the builds that ask git for their version, and succeed without an answer.

@@ -73,7 +73,7 @@ func (r *scriptRun) notePrinted(origin *receive.Origin) {
 
 	path := streams.Path(r.Out)
 	isTable := path == filepath.Join(step.Dir, step.PrintedTo) && history.IsWithin(path, step.Project)
-	isLog := history.IsLog(path) || streams.Path(r.Err) == path
+	isLog := streams.Path(r.Err) == path
 	step.Printed = history.Print{
 		SHA256: text.SHA256(), Size: text.Size, FirstLine: text.FirstLine(), Ended: time.Now(), IsTable: isTable && !isLog,
 	}
@@ -134,6 +134,7 @@ func (r *scriptRun) forgetStdout(origin *receive.Origin) {
 	if origin.Stdout == "" {
 		return
 	}
+	origin.Step.Printed = history.Print{}
 	r.record.Add(origin.Step)
 	if _, err := r.record.ForgetStdout(origin.Local(origin.Stdout)); err != nil {
 		r.notify("Warning: %v", err)

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -35,8 +34,6 @@ is out of date if its job read a file that has changed since, or that is itself 
 The command then prints the commands that bring everything up to date, in order. It takes them from this machine's
 record of your earlier commands, and runs nothing itself.
 
-With --check or -o json, deleted outputs are out of date too, unless they are intermediate files.
-
 Exit status with --check: 0 everything is up to date, 1 something is out of date or its state is unknown, 7 the files
 are up to date but the server could not be asked whether a result was retracted (marked as wrong).`,
 		`  consort status
@@ -52,10 +49,10 @@ are up to date but the server could not be asked whether a result was retracted 
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 1 unless everything is up to date")
 	cmd.Flags().StringArrayVar(&edits.forget, "forget", nil, "stop tracking this `output`, job or sweep, and stop "+
 		"suggesting its command; repeatable")
-	cmd.Flags().StringArrayVar(&edits.ignore, "ignore", nil, "do not report this `path` any more as a new data file, as "+
-		"a missing file, or as an outdated cache; repeatable")
-	cmd.Flags().StringArrayVar(&edits.accept, "accept", nil, "accept the present content of this `input` after a "+
-		"harmless edit, so that its results stay up to date; repeatable")
+	cmd.Flags().StringArrayVar(&edits.ignore, "ignore", nil, "dismiss the doubts about this `path` for good, as for a new "+
+		"file, a deleted output or a cache; repeatable")
+	cmd.Flags().StringArrayVar(&edits.accept, "accept", nil, "accept this `file` as it is now, or all outputs of a job; the "+
+		"next edit is reported again; repeatable")
 	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "take over the records of this `directory`, after you have moved "+
 		"the project from another disk")
 	return cmd
@@ -83,29 +80,23 @@ func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) err
 	record, damage := history.Open(a.stateDir(), here, "")
 	a.followRenames(record)
 	top := projectWithRuns(record, here)
-	if err := forgetSteps(record, top, edits.forget); err != nil {
-		return err
-	}
-	if err := ignoreFiles(record, top, edits.ignore); err != nil {
-		return err
-	}
-
 	hashes := hashindex.Open(a.stateDir(), top)
 	defer hashes.Save()
 	disk := history.NewDisk(hashes)
-	if err := acceptInputs(ctx, record, disk, top, edits.accept); err != nil {
+	open := func() *status.Project { return status.New(ctx, record, disk, top, here) }
+	if err := forgetSteps(record, open, edits.forget); err != nil {
+		return err
+	}
+	if err := dismissDoubts(ctx, record, open, top, edits); err != nil {
 		return err
 	}
 
-	project := status.New(record.WithoutUndone(ctx, disk, top), top, here)
-	if !check && a.output != jsonFormat {
-		project.OverlookDeleted()
-	}
-	facts, unasked := a.askAbout(ctx, project)
+	project := open()
+	unasked := a.askAbout(ctx, project)
 	if _, isOlder := errors.AsType[*userapi.OlderServer](unasked); isOlder {
 		return unasked
 	}
-	report := project.Report(ctx, disk, facts, a.statusShell())
+	report := project.Report(status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -129,10 +120,6 @@ func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) err
 	return unasked
 }
 
-func (a *App) statusShell() status.Shell {
-	return status.Shell{Quote: a.system.quote, IsWindows: a.system == onWindows}
-}
-
 // projectWithRuns returns the top of the project. Without git, that is the nearest directory in which a script was run.
 func projectWithRuns(record *history.Record, here string) string {
 	top := project.Of(here)
@@ -154,11 +141,11 @@ func projectWithRuns(record *history.Record, here string) string {
 	return here
 }
 
-func forgetSteps(record *history.Record, top string, names []string) error {
+func forgetSteps(record *history.Record, open func() *status.Project, names []string) error {
 	if names == nil {
 		return nil
 	}
-	project := status.New(record, top, top)
+	project := open()
 	var all []*history.Step
 	for _, name := range names {
 		steps := project.Steps(name, realPath(name))
@@ -177,56 +164,40 @@ func forgetSteps(record *history.Record, top string, names []string) error {
 	return nil
 }
 
-func ignoreFiles(record *history.Record, top string, names []string) error {
-	for _, name := range names {
-		steps := status.New(record, top, top).Ignore(realPath(name))
-		if name == "" || steps == nil {
-			return fmt.Errorf("--ignore %s: consort status does not report this path as new data, as a "+
-				"missing file or as a cache", name)
-		}
-		for _, s := range steps {
-			if err := record.Save(s); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// acceptInputs saves nothing unless all names are inputs.
-func acceptInputs(ctx context.Context, record *history.Record, disk *history.Disk, top string, names []string) error {
-	if names == nil {
+// dismissDoubts saves nothing unless all names are right.
+func dismissDoubts(ctx context.Context, record *history.Record, open func() *status.Project, top string, edits statusEdits) error {
+	all := record.ReleasedDismissals(top) // their steps can be pruned
+	if edits.ignore == nil && edits.accept == nil {
+		_ = record.Dismiss(top, all) // the next command tries again
 		return nil
 	}
-	project := status.New(record, top, top)
-	var all []*history.Step
-	for _, name := range names {
-		if _, err := os.Stat(name); err != nil {
-			return fmt.Errorf("--accept: %w", err)
+
+	project := open()
+	for _, name := range edits.ignore {
+		found := project.Ignore(realPath(name))
+		if name == "" || len(found) == 0 {
+			return fmt.Errorf("--ignore %s: consort status has no doubt about this path", name)
 		}
-		steps, isUsed := project.Accept(ctx, disk, realPath(name))
-		if !isUsed {
-			return fmt.Errorf("--accept %s: no job of this project has read this file", name)
+		all.AddAll(found)
+	}
+	for _, name := range edits.accept {
+		found, isKnown := project.Accept(name, realPath(name))
+		if name == "" || !isKnown {
+			return fmt.Errorf("--accept %s: no job of this project has read or written this file", name)
 		}
-		all = append(all, steps...)
+		all.AddAll(found)
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-
-	for _, s := range all {
-		if err := record.Save(s); err != nil {
-			return err
-		}
-	}
-	return nil
+	return record.Dismiss(top, all)
 }
 
 // askAbout gives up soon, because most of the report needs no server.
-func (a *App) askAbout(ctx context.Context, project *status.Project) (status.Facts, error) {
+func (a *App) askAbout(ctx context.Context, project *status.Project) error {
 	c, err := a.clientFor(userapi.Config{RetryFor: time.Second})
 	if err != nil {
-		return status.Facts{}, err
+		return err
 	}
 	defer c.Close()
 	return project.Ask(ctx, c)
@@ -285,14 +256,9 @@ func (a *App) printStatusTable(entries []status.Entry) error {
 	return a.printTable(a.makeRoom([]string{"FILE", "MADE BY", "WHEN", "STATE"}, rows, "WHEN", "MADE BY"), rows)
 }
 
-// fileCells returns one cell for each line of an entry. A sweep, or a job with many outputs, has one line. A program
-// stands for its object files.
+// fileCells returns one cell for each line of an entry. A sweep, or a job with many outputs, has one line.
 func fileCells(e status.Entry) []string {
 	const mostLines = 5
-	if results := slices.DeleteFunc(slices.Clone(e.Files), status.IsBuildFile); len(results) > 0 {
-		e.Files = results
-	}
-
 	switch {
 	case len(e.Files) == 0:
 		return []string{""}

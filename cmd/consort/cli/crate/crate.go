@@ -27,7 +27,6 @@ import (
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/leaks"
 	"consort/cmd/consort/cli/reproduce"
-	"consort/cmd/consort/cli/status"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/rocrate"
@@ -47,7 +46,6 @@ type Export struct {
 
 	Client       *userapi.Client
 	Record       *history.Record
-	Shell        status.Shell // for the commands in warnings
 	Hashes       *hashindex.Index
 	Files        *reproduce.Files
 	Scanner      *leaks.Scanner
@@ -75,7 +73,6 @@ type Export struct {
 	edits         []*reproduce.Temporary // have the edited records
 	recovered     map[string]string      // local paths of expired files, by SHA-256
 
-	isFailureExplained bool // reportOutdated has named all files that come from failed jobs
 }
 
 // Prepare decides and says what the crate will have. The other methods work while it calls use.

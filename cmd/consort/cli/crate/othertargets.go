@@ -8,11 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/makefile"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
-	"consort/cmd/consort/cli/status"
 	"consort/shared/rocrate"
 	"consort/shared/script"
 )
@@ -44,8 +42,8 @@ func (e *Export) reportOtherTargets(ctx context.Context) error {
 // reportTargetsOf gets the results of one job.
 func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted, isReported set) error {
 	p := e.projects[results[0].code]
-	command := history.Step{Kind: history.Run, Words: strings.Fields(p.script.Line)}
-	if !command.IsMake() {
+	command := strings.Fields(p.script.Line)
+	if !makefile.IsMake(command) {
 		return nil
 	}
 
@@ -60,7 +58,7 @@ func (e *Export) reportTargetsOf(ctx context.Context, results []*entry, isWanted
 			others[name] = en
 		}
 	}
-	if len(wanted) == 0 || len(others) == 0 || namesOnly(command.Words[1:], wanted) {
+	if len(wanted) == 0 || len(others) == 0 || namesOnly(command[1:], wanted) {
 		return nil
 	}
 
@@ -100,7 +98,7 @@ func namesOnly(arguments []string, wanted set) bool {
 }
 
 func (e *Export) isCompiled(en *entry) bool {
-	if status.IsBuildFile(en.Path) {
+	if makefile.IsBuildFile(en.Path) {
 		return true
 	}
 	f, err := os.Open(e.local(en.paths[0]))

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"strings"
 
-	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/makefile"
 	"consort/cmd/consort/cli/reproduce"
 	"consort/shared/script"
@@ -43,15 +42,15 @@ func (e *Export) markPrerequisites(ctx context.Context) error {
 
 // checkedByMake returns the sources of all goals of a job's command, also of the goals that were up to date.
 func (p *sentProject) checkedByMake(rules makefile.Set) map[string]bool {
-	command := history.Step{Kind: history.Run, Words: strings.Fields(p.script.Line)}
-	if !command.IsMake() {
+	command := strings.Fields(p.script.Line)
+	if !makefile.IsMake(command) {
 		return nil
 	}
 	isSent := map[string]bool{}
 	for _, f := range p.files {
 		isSent[f.inJob()] = true
 	}
-	sources := rules.Needs(rules.Goals(".", command.Words[1:]), isSent)
+	sources := rules.Needs(rules.Goals(".", command[1:]), isSent)
 	maps.DeleteFunc(sources, func(name string, _ bool) bool { return len(rules.Needs([]string{name}, isSent)) > 0 })
 	return sources
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/makefile"
 	"consort/cmd/consort/cli/project"
 	"consort/cmd/consort/cli/reproduce"
-	"consort/cmd/consort/cli/status"
 	"consort/shared/config"
 	"consort/shared/rocrate"
 	"consort/shared/script"
@@ -81,13 +81,10 @@ func (e *Export) announce() error {
 		study.Count(len(e.study.Steps), "step"), study.Count(jobs, "job"), study.Count(len(e.chosen)+len(e.study.Documents()), "file"))
 
 	for _, warning := range e.study.Warnings {
-		switch {
-		case !strings.HasSuffix(warning, study.UnfinishedMaker):
-			e.Warnf("Warning: %s", warning)
-		case !e.isFailureExplained:
-			e.Warnf("Warning: %s. To close this gap, make these files again with a job that succeeds, and repeat the "+
-				"later steps.", warning)
+		if strings.HasSuffix(warning, study.UnfinishedMaker) {
+			warning += ". To close this gap, make these files again with a job that succeeds, and repeat the later steps."
 		}
+		e.Warnf("Warning: %s", warning)
 	}
 	for _, typed := range e.Report.Unmatched {
 		e.Warnf("Warning: --without %s matches no file of the jobs. --dry-run lists the files.", typed)
@@ -173,7 +170,7 @@ func (e *Export) reportUnread() {
 
 	sayNames(e.Warnf, "Warning: readers cannot run make without these left-out files, which its other targets need; "+
 		"add them with --with, or repeat the step with only the targets that you want to publish",
-		e.namesWhere(func(f *entry) bool { return f.isOfOtherGoal && f.whyNot == unread && !e.isFailureExplained }))
+		e.namesWhere(func(f *entry) bool { return f.isOfOtherGoal && f.whyNot == unread }))
 
 	isLeftOut := e.onlyFor(privateReasons...)
 	e.Report.Named = e.namesWhere(func(f *entry) bool { return isLeftOut(f) && f.project.script.Seal == nil })
@@ -248,7 +245,7 @@ func (e *Export) reportIncluded() {
 	current := e.namesWhere(func(en *entry) bool { return en.goesIn() && en.Kind == rocrate.OfResult && !en.isMoved })
 	e.Report.MissingToShow = slices.DeleteFunc(slices.Clone(e.Report.Missing), func(name string) bool {
 		isRebuilt := slices.Contains(current, name)
-		return !e.DryRun && (isRebuilt || status.IsBuildFile(name))
+		return !e.DryRun && (isRebuilt || makefile.IsBuildFile(name))
 	})
 }
 

@@ -44,41 +44,6 @@ func (s *Step) Named() map[string]bool {
 	return named
 }
 
-// KeepNew keeps the files new that have appeared since an earlier run, if this run cannot see them either: they are not
-// uploaded, or the arguments list the files to read.
-func (r *Record) KeepNew(s, previous *Step) {
-	in, earlier := s.Inputs, r.LoadInputs(previous)
-	in.Ignored = earlier.Ignored
-	in.Trusted = earlier.Trusted
-	named := s.Named()
-	isSearched := map[string]bool{}
-	for path, f := range earlier.Files {
-		if earlier.IsUsedData(f) && !f.IsOfRow && !named[path] {
-			isSearched[Family(path)] = true
-		}
-	}
-
-	for family, list := range earlier.Present {
-		now := slices.Clone(r.Expand(in.Present[family]))
-		if now == nil {
-			continue
-		}
-		before := r.Expand(list)
-		now = slices.DeleteFunc(now, func(name string) bool {
-			if _, wasPresent := slices.BinarySearch(before, name); wasPresent {
-				return false
-			}
-			path := filepath.Join(filepath.Dir(family), name)
-			if _, isUploaded := in.Files[path]; !isUploaded {
-				in.Unsent = append(in.Unsent, path)
-				return true
-			}
-			return !isSearched[family]
-		})
-		in.Present[family] = List{Names: now}
-	}
-}
-
 var namesResults = lazyregexp.New(`^(?:[\w.-]+=@?|-[A-Za-z]|@)?(?:(?:consort|each):(j[0-9a-z]+)/|(sweep:[^/]+))`)
 
 // ReferenceIn returns the JOB or sweep:NAME whose results an argument names, or "".
@@ -87,6 +52,12 @@ func ReferenceIn(argument string) string {
 		return m[1] + m[2]
 	}
 	return ""
+}
+
+// Means reports whether a JOB or sweep:NAME in the step's command stands for another step.
+func (s *Step) Means(reference string, other *Step) bool {
+	isNamed := strings.HasPrefix(other.ID, reference) || definition.SweepScheme+other.Sweep == reference
+	return isNamed && other.Kind == Run && other.Federation == s.Federation
 }
 
 // Relate connects a new step with the steps that its arguments name, and with the earlier runs of its command.
@@ -100,27 +71,17 @@ func (r *Record) Relate(s *Step, arguments []string) {
 		}
 		s.References[name] = ""
 		for _, other := range steps {
-			isNamed := strings.HasPrefix(other.ID, name) || definition.SweepScheme+other.Sweep == name
-			if isNamed && other.Kind == Run && other.Federation == s.Federation {
+			if s.Means(name, other) {
 				s.References[name] = other.Key()
 			}
 		}
 	}
 
 	key := s.Key()
-	var previous *Step
 	for _, earlier := range steps {
-		if earlier.Key() != key {
-			continue
-		}
-		s.First = earlier.First
-		if earlier.IsDelivered && !earlier.HasFailed {
-			previous = earlier
+		if earlier.Key() == key {
+			s.First = earlier.First
 		}
 	}
-	if previous != nil {
-		r.KeepNew(s, previous)
-	}
-	s.Inputs.NoteCode()
-	r.NoteChecked(s)
+	s.noteCode()
 }

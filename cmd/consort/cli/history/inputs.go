@@ -19,29 +19,22 @@ type Inputs struct {
 	Files map[string]Input `json:"files,omitempty"`
 	// Present has the names of the files that existed at the start, for each Family of the data in Files.
 	Present    map[string]List `json:"present,omitempty"`
-	Series     []Series        `json:"series,omitempty"`
 	Index      script.Index    `json:"-"`                    // with local paths; only until the delivery
 	Unobserved string          `json:"unobserved,omitempty"` // why the reads are unknown
-	// OnlyNode means that a site has seen only the reads of a job's node. Unread then has the files that Files has lost.
-	OnlyNode bool     `json:"onlyNode,omitempty"`
-	Unread   []Unread `json:"unread,omitempty"`
+	// OnlyNode means that a site has seen only the reads of a job's node.
+	OnlyNode bool `json:"onlyNode,omitempty"`
 	// IsWhole means that Files and Present cover all that the step may have read, even if its reads are unknown.
 	IsWhole bool `json:"isWhole,omitempty"`
 	// HasVersions means that some rows of a sweep have run an earlier version of the script.
 	HasVersions bool `json:"hasVersions,omitempty"`
 
-	Unsent  []string `json:"unsent,omitempty"`  // new data that was not uploaded
-	Ignored []string `json:"ignored,omitempty"` // new or missing files, by "consort status --ignore"
-	Trusted []string `json:"trusted,omitempty"` // caches that no edit affects, by the same option
 	// Lacking has the files that the previous run has read, and that this run has not received, each with the value of
 	// --with that adds it. The paths have slashes, and are relative to Step.Dir.
 	Lacking map[string]string `json:"lacking,omitempty"`
-	// Mentioned has the paths that the script seems to use, and that the run has not received. Only stored
-	// records have them.
-	Mentioned []string `json:"mentioned,omitempty"`
 
-	// Checked has what a run of make has received of the inputs and outputs of the command's earlier runs.
-	Checked map[string]Input `json:"checked,omitzero"`
+	// Only stored steps have these lists; see Record.ReleasedDismissals.
+	Ignored []string `json:"ignored,omitempty"`
+	Trusted []string `json:"trusted,omitempty"`
 
 	reads script.Reads // the reports so far
 }
@@ -55,20 +48,21 @@ type Input struct {
 	IsOfRow      bool `json:"isOfRow,omitempty"`
 	IsOfOtherRow bool `json:"isOfOtherRow,omitempty"` // the sweep has this row from an earlier command
 
-	Code     string   `json:"code,omitempty"`     // the SHA-256 of the part that matters, see readCode
-	Accepted Accepted `json:"accepted,omitzero"`  // by "consort status --accept"
-	Makefile string   `json:"makefile,omitempty"` // the text, or the accepted text, if a run of make has received a makefile
-
-	Dependencies *Dependencies `json:"dependencies,omitempty"` // if the file is a dependency list
+	Code     string   `json:"code,omitempty"`    // of the notebook that the step runs, see ReadCode
+	Accepted Accepted `json:"accepted,omitzero"` // only in stored steps; see Dismissals
 
 	// If a job has produced the file:
 	Job    string `json:"job,omitempty"`
 	Result string `json:"result,omitempty"`
-	// Writers has the Step.Key of the command that has created the file, and of those that may have updated it since.
-	// A copy has none.
-	Writers []string `json:"writers,omitempty"`
+
 	// IsUpdated means that the step has read and rewritten the file, or has appended to it.
 	IsUpdated bool `json:"isUpdated,omitempty"`
+}
+
+// Accepted is the content that the user has accepted in place of the recorded one.
+type Accepted struct {
+	Content
+	Code string `json:"code,omitempty"` // see Input.Code
 }
 
 // IsReadData reports whether the file is data that the job has certainly read.
@@ -79,29 +73,6 @@ func (in *Inputs) IsBlind() bool { return in.Unobserved != "" }
 
 // IsUsedData reports whether files like f would be new data for the step. If its reads are unknown, all data counts.
 func (in *Inputs) IsUsedData(f Input) bool { return f.IsReadData() || f.IsData && in.IsBlind() }
-
-// MayHaveUpdated reports whether the step can have continued from a file that it has written again.
-func (in *Inputs) MayHaveUpdated(f Input) bool { return f.IsUpdated || in.IsBlind() }
-
-// Link notes which job has produced an input. resolved is its path without links.
-func (r *Record) Link(f *Input, made Product, path, resolved string) {
-	f.Job = made.Job
-	f.Result = made.Result
-	if made.Path != resolved {
-		return
-	}
-
-	its := r.LoadInputs(made.Step)
-	before := its.Files[path].Writers
-	switch i := slices.Index(before, made.key); {
-	case i < 0:
-		f.Writers = append(slices.Clone(before), made.key)
-	case its.IsBlind(): // it may have kept what the later writers have added
-		f.Writers = slices.Clone(before)
-	default:
-		f.Writers = slices.Clone(before[:i+1])
-	}
-}
 
 // Family is the same for the files of one type in one directory.
 func Family(path string) string {
@@ -156,17 +127,19 @@ func (in *Inputs) addReport(encoded []byte, problem string) {
 func (in *Inputs) Inherit(earlier *Inputs) {
 	in.Unobserved = cmp.Or(in.Unobserved, earlier.Unobserved)
 	in.IsWhole = in.IsWhole && earlier.IsWhole
-	in.inheritUnread(earlier)
+	if in.Present == nil {
+		in.Present = map[string]List{}
+	}
+	maps.Copy(in.Present, earlier.Present) // these rows have not seen the files that have appeared since
 	for path, old := range earlier.Files {
 		f, isReceived := in.Files[path]
 		switch {
 		case old.IsOfRow && !f.IsOfRow:
 			f = old
 			f.IsOfOtherRow = true
-		case in.HasVersions && !old.IsOfRow && (!isReceived || !old.Allows(f)):
+		case in.HasVersions && !old.IsOfRow && (!isReceived || !old.isLike(f)):
 			f.Content = Content{} // no content is right for all rows
 			f.Code = ""
-			f.Dependencies = nil
 		case !isReceived:
 			continue
 		case f.SHA256 == old.SHA256: // the rows keep their links
@@ -178,6 +151,10 @@ func (in *Inputs) Inherit(earlier *Inputs) {
 		f.Access = max(f.Access, old.Access)
 		in.Files[path] = f
 	}
+}
+
+func (f Input) isLike(other Input) bool {
+	return other.SHA256 == f.SHA256 || other.Code != "" && other.Code == f.Code
 }
 
 func (in *Inputs) applyReports() {
@@ -194,8 +171,8 @@ func (in *Inputs) applyReports() {
 // Narrow applies the reports, and drops the files that no job has read.
 func (in *Inputs) Narrow() {
 	in.applyReports()
-	maps.DeleteFunc(in.Files, func(path string, f Input) bool {
-		isEmpty := f.Size == 0 && (IsLog(path) || !in.IsBlind()) // a site never clears an empty file, but sees its reads
+	maps.DeleteFunc(in.Files, func(_ string, f Input) bool {
+		isEmpty := f.Size == 0 && !in.IsBlind() // a site never clears an empty file, but sees its reads
 		return f.Access == script.NotRead || f.Access == script.MaybeRead && isEmpty
 	})
 

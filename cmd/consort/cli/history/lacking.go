@@ -21,10 +21,13 @@ func (r *Record) NoteLacking(s *Step, without []string) {
 	}
 
 	dir := project.Dir{Here: s.Dir}
+	dismissals := r.Dismissals()
+	lacked := string(s.Lacked())
 	s.Inputs.Lacking = map[string]string{}
 	for path, with := range r.wantedBy(previous) {
 		_, isReceived := s.Inputs.Files[path]
-		if isReceived || dir.Excludes(without, dir.Shown(path)) {
+		isUnwanted := dir.Excludes(without, dir.Shown(path)) || dismissals.Has(delivery.WithoutLinks(path), lacked)
+		if isReceived || isUnwanted {
 			continue
 		}
 		if _, err := os.Stat(path); err == nil {

@@ -55,9 +55,6 @@ func (r *Record) shareLists(h *head, b *body) error {
 	for family, l := range b.Inputs.Present {
 		b.Inputs.Present[family] = share(l)
 	}
-	for i, unread := range b.Inputs.Unread {
-		b.Inputs.Unread[i].Files = share(unread.Files)
-	}
 	if b.Submission != nil {
 		b.Submission.Sent = share(b.Submission.Sent)
 	}

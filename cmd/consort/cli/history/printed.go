@@ -11,7 +11,7 @@ import (
 )
 
 // A file that gets a job's standard output through ">>" or a pipe is no output of the job. But its content shows which
-// runs have printed it.
+// runs have printed it, and so does the record of where they have printed.
 
 // Print describes the standard output of a job, unless that went to a terminal.
 type Print struct {
@@ -19,14 +19,14 @@ type Print struct {
 	Size      int64     `json:"size"`
 	FirstLine string    `json:"firstLine"` // its SHA-256, without the newline
 	Ended     time.Time `json:"ended"`
-	// IsTable means that Step.PrintedTo collects results, and is no log.
+	// IsTable means that Step.PrintedTo is in the project, and did not get the command's messages too.
 	IsTable bool  `json:"isTable,omitempty"`
 	End     int64 `json:"end,omitempty"` // the size of that file after the job
 }
 
-// Table returns the path of the file in which the step's standard output was collected with other results, or "".
-func (s *Step) Table() string {
-	if !s.Printed.IsTable || s.Stdout != "" {
+// PrintedFile returns the path of the file that has got the step's standard output, or "".
+func (s *Step) PrintedFile() string {
+	if s.PrintedTo == "" {
 		return ""
 	}
 	return filepath.Join(s.Dir, s.PrintedTo)
@@ -40,29 +40,52 @@ func (s *Step) wasRunningAt(t time.Time) bool {
 
 // Printers finds the runs whose standard output is in a file.
 type Printers struct {
-	byTable map[string][]*Step // by path, the oldest first
-	piped   []*Step            // likewise
+	byFile map[string][]*Step // by path, the oldest first
+	piped  []*Step            // likewise
 }
 
 // Printers returns the runs whose standard output is no output.
 func (r *Record) Printers() *Printers {
-	p := &Printers{byTable: map[string][]*Step{}}
+	p := &Printers{byFile: map[string][]*Step{}}
 	for _, s := range r.Steps() {
 		switch {
 		case s.Printed.Size == 0 || s.Stdout != "" || s.IsForgotten:
-		case s.Table() != "":
-			p.byTable[s.Table()] = append(p.byTable[s.Table()], s)
 		case s.PrintedTo == "":
 			p.piped = append(p.piped, s)
+		default:
+			p.byFile[s.PrintedFile()] = append(p.byFile[s.PrintedFile()], s)
 		}
 	}
 	return p
 }
 
-// Of returns the runs whose whole standard output is in a file. Of several runs with one text, the last one counts. What
-// went into a pipe is searched only in a file that was last written during such a run, as with "tee -a".
+// Of returns the runs whose standard output a file may still hold, the oldest first.
 func (p *Printers) Of(path string) []*Step {
-	candidates := p.byTable[path]
+	all := append(p.Until(path, time.Now()), p.foundIn(path)...)
+	slices.SortFunc(all, compareSteps)
+	return slices.Compact(all)
+}
+
+// Until returns the runs that have printed to a file before some time, and since the file was last begun again.
+func (p *Printers) Until(path string, until time.Time) (steps []*Step) {
+	var later *Step
+	for _, s := range slices.Backward(p.byFile[path]) {
+		if s.Started.After(until) {
+			continue
+		}
+		if later != nil && later.PrintedAt < s.Printed.End {
+			break
+		}
+		steps = append(steps, s)
+		later = s
+	}
+	return steps
+}
+
+// foundIn returns the runs whose whole standard output is in a file. Of several runs with one text, the last one counts.
+// What went into a pipe is searched only in a file that was last written during such a run, as with "tee -a".
+func (p *Printers) foundIn(path string) []*Step {
+	candidates := p.byFile[path]
 	if len(candidates)+len(p.piped) == 0 {
 		return nil
 	}
@@ -97,8 +120,8 @@ func (p *Printers) Of(path string) []*Step {
 func (r *Record) sparePrinters(unwanted map[*Step]bool) {
 	tables := map[string]bool{}
 	for s := range unwanted {
-		if s.Table() != "" {
-			tables[s.Table()] = true
+		if s.PrintedTo != "" {
+			tables[s.PrintedFile()] = true
 		}
 	}
 	if len(tables) == 0 {
@@ -136,6 +159,7 @@ func (r *Record) ForgetRemadeStdout(piped *Step) error {
 		if err != nil || info.ModTime().UnixNano() == r.last(path).Modified || !piped.wasRunningAt(info.ModTime()) {
 			continue
 		}
+		s.Printed = Print{}
 		if _, err := r.ForgetStdout(path); err != nil {
 			return err
 		}

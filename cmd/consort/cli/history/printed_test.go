@@ -51,7 +51,7 @@ func TestPrintersOfTable(t *testing.T) {
 			}
 
 			var got []string
-			for _, s := range record.Printers().Of(path) {
+			for _, s := range record.Printers().foundIn(path) {
 				got = append(got, s.Name)
 			}
 			if want := []string{"present"}; !slices.Equal(got, want) {

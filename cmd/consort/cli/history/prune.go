@@ -21,7 +21,7 @@ func (r *Record) Prune(dir string) {
 			continue
 		}
 		key := s.Key()
-		isLastRun := !isRepeated[key] && (s.AtSite != "" || s.Sweep != "" || s.IsMake() || s.Produced.FirstRuns != nil || s.Produced.Outdated != nil || r.isRewritten(s))
+		isLastRun := !isRepeated[key] && (s.AtSite != "" || s.Sweep != "" || s.Produced.FirstRuns != nil || s.Produced.Outdated != nil || r.isRewritten(s))
 		isRepeated[key] = isRepeated[key] || !s.HasFailed
 		if isLastRun || s.NeededUntil.After(r.opened) || len(r.Current(s)) > 0 {
 			continue
@@ -83,7 +83,7 @@ func (r *Record) spareOrigins(unwanted map[*Step]bool) {
 	seen := map[*Step]bool{}
 	for i := 0; i < len(queue) && len(unwanted) > 0; i++ {
 		for path, in := range r.LoadInputs(queue[i]).Files {
-			if origin := r.Origin(queue[i], path, in); origin != nil && !seen[origin] {
+			if origin := r.Origin(queue[i], delivery.WithoutLinks(path), in).Step; origin != nil && !seen[origin] {
 				seen[origin] = true
 				delete(unwanted, origin)
 				queue = append(queue, origin)

@@ -19,10 +19,13 @@ type Record struct {
 	identities map[string]string // by path
 	seen       map[string]string // paths by identity
 
-	steps     map[string]*Step      // by name
-	byContent map[string][]*Product // also those that were replaced
-	writes    map[string][]*Product // likewise, by path; the last one is current
+	steps     map[string]*Step          // by name
+	byContent map[string][]*Product     // also those that were replaced
+	byJob     map[jobContent][]*Product // likewise
+	writes    map[string][]*Product     // likewise, by path; the last one is current
 }
+
+type jobContent struct{ job, sha256 string }
 
 // Product is an output with its step.
 type Product struct {
@@ -38,22 +41,22 @@ func New() *Record {
 	return &Record{
 		opened: time.Now(), entries: map[string]*entry{}, identities: map[string]string{}, seen: map[string]string{},
 		steps: map[string]*Step{}, byContent: map[string][]*Product{}, writes: map[string][]*Product{},
+		byJob: map[jobContent][]*Product{},
 	}
 }
 
 // Add adds a step, or its further outputs, without saving it.
-func (r *Record) Add(s *Step) { r.add(s, s.Outputs) }
-
-// add can leave out some of the step's outputs.
-func (r *Record) add(s *Step, outputs map[string]Output) {
+func (r *Record) Add(s *Step) {
 	if s.Kind == InPlace || s.Kind == olderProducts || s.Kind == decisions {
 		return
 	}
 	r.steps[s.Name] = s
 	key := s.Key()
-	for path, out := range outputs {
+	for path, out := range s.Outputs {
 		made := &Product{out, path, s, key}
 		r.byContent[out.SHA256] = append(r.byContent[out.SHA256], made)
+		content := jobContent{out.Job, out.SHA256}
+		r.byJob[content] = append(r.byJob[content], made)
 		r.writes[path] = append(r.writes[path], made)
 		slices.SortStableFunc(r.writes[path], compareDeliveries)
 	}
@@ -80,6 +83,9 @@ func (r *Record) At(path string) (Product, bool) {
 	}
 	return Product{}, false
 }
+
+// Writes returns all deliveries to a path without links, the oldest first. The caller must not change them.
+func (r *Record) Writes(path string) []*Product { return r.writes[path] }
 
 // HasOutputsAt reports whether a job has delivered a path without links, or a file below it.
 func (r *Record) HasOutputsAt(path string) bool {

@@ -30,7 +30,7 @@ const (
 	InPlace  Kind = "inPlace" // a job that runs in place, which has only its Submission
 
 	olderProducts Kind = "produced"  // see released.go
-	decisions     Kind = "decisions" // a project has one such step, with nothing but its Decisions
+	decisions     Kind = "decisions" // a project has one such step, with nothing but its Decisions and Dismissals
 )
 
 // Step is a job of "consort run", one version of its sweep, or a download of results.
@@ -54,6 +54,7 @@ type Step struct {
 	Stdout string `json:"stdout,omitempty"`
 	// PrintedTo is the file that has got the command's standard output, also if it is no output. It is relative to Dir.
 	PrintedTo string `json:"printedTo,omitempty"`
+	PrintedAt int64  `json:"printedAt,omitempty"` // the size of that file before the job
 	Printed   Print  `json:"printedText,omitzero"`
 	// References has each JOB or sweep:NAME whose results the command names, with the Key of its step or "".
 	References map[string]string `json:"references,omitempty"`
@@ -81,7 +82,8 @@ type Step struct {
 	// Produced has what the step adds to Record.Produced. Its files are the Outputs with a Grant.
 	Produced Produced `json:"produced,omitzero"`
 
-	Decisions Decisions `json:"decisions,omitzero"`
+	Decisions  Decisions  `json:"decisions,omitzero"`
+	Dismissals Dismissals `json:"dismissals,omitempty"`
 
 	file, original string // see head
 	damage         error  // of its body
@@ -121,7 +123,7 @@ type Output struct {
 	IsCopy    bool   `json:"isCopy,omitempty"` // the job has read this content under another name
 	Grant     *Grant `json:"grant,omitempty"`
 
-	Accepted Content `json:"accepted,omitzero"` // the user's edit, after "consort status --accept"
+	Accepted Content `json:"accepted,omitzero"` // the user's edit; only in stored steps, see Dismissals
 }
 
 // Add records a file that has just got its content.
@@ -136,10 +138,7 @@ func (s *Step) Add(path string, out Output) {
 // Finish marks a run as delivered. Call it when Inputs has observed all jobs.
 func (s *Step) Finish() {
 	s.IsDelivered = true
-	s.noteUnread()
 	s.Inputs.Narrow()
-	s.dropReadsOfGit()
-	s.Inputs.Series = s.findSeries()
 	s.noteUpdates()
 
 	isRead := map[string]bool{}
@@ -155,12 +154,9 @@ func (s *Step) Finish() {
 }
 
 // Key is the same for the steps that repeat one command, also with other resources or with newer jobs as references.
-// "make -B" repeats "make".
 func (s *Step) Key() string {
 	words := slices.Clone(s.Words)
 	switch {
-	case s.IsMake():
-		words = slices.DeleteFunc(words, isAlwaysMake)
 	case s.Kind != Run:
 		return s.Name
 	case s.Sweep != "":
@@ -180,23 +176,6 @@ func (s *Step) Key() string {
 		}
 	}
 	return filelist.Hash([]byte(text))[:16]
-}
-
-// RepeatsWithOtherStdout reports whether two steps have the same command, apart from the file after ">".
-func (s *Step) RepeatsWithOtherStdout(other *Step) bool {
-	renamed := *s
-	renamed.Stdout = other.Stdout
-	return renamed.Key() == other.Key()
-}
-
-// HasOutputsAt reports whether the step has delivered a path without links, or a file below it.
-func (s *Step) HasOutputsAt(path string) bool {
-	for output := range s.Outputs {
-		if IsWithin(output, path) {
-			return true
-		}
-	}
-	return false
 }
 
 // Line returns the script with its arguments and redirections.

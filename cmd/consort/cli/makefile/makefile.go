@@ -17,10 +17,6 @@ type Set map[string]*makefile
 type makefile struct {
 	variables map[string]string
 	rules     []makeRule
-	function  string // what each function gives
-
-	settings []setting
-	recipes  []*recipe
 }
 
 type makeRule struct{ targets, prerequisites []string }
@@ -32,15 +28,28 @@ func IsName(file string) bool {
 	return isPart || isMain(file)
 }
 
+// IsMake reports whether a command runs make.
+func IsMake(words []string) bool {
+	return len(words) > 0 && slices.Contains([]string{"make", "gmake"}, strings.TrimSuffix(path.Base(words[0]), ".exe"))
+}
+
+var (
+	buildTypes     = []string{".o", ".obj", ".lo", ".mod", ".smod", ".d", ".gch", ".pch", ".a", ".la"}
+	dependencyList = lazyregexp.New(`(?i)^(make(file)?)?\.?dep(s|ends?|endencies)?(\.mk)?$`) // as in Makedepend
+)
+
+// IsBuildFile reports whether a name is that of a file which a compiler writes on the way to a program.
+func IsBuildFile(file string) bool {
+	return slices.Contains(buildTypes, path.Ext(file)) || dependencyList.MatchString(path.Base(file))
+}
+
 func isMain(file string) bool {
 	name := strings.ToLower(path.Base(file))
 	return name == "makefile" || name == "gnumakefile"
 }
 
 // Parse takes the texts of the makefiles that a job has read, by path. dir is the job's working directory.
-func Parse(dir string, texts map[string]string) Set { return parse(dir, texts, "") }
-
-func parse(dir string, texts map[string]string, function string) Set {
+func Parse(dir string, texts map[string]string) Set {
 	included := ""
 	mains := map[string]string{dir: ""}
 	for _, file := range slices.Sorted(maps.Keys(texts)) {
@@ -53,8 +62,8 @@ func parse(dir string, texts map[string]string, function string) Set {
 
 	all := Set{}
 	for dir, text := range mains {
-		m := parseMakefile(included+text, function)
-		m.rules = append(m.rules, parseMakefile(withoutElse(included+text), function).rules...)
+		m := parseMakefile(included + text)
+		m.rules = append(m.rules, parseMakefile(withoutElse(included+text)).rules...)
 		all[dir] = m
 	}
 	return all
@@ -135,45 +144,38 @@ var (
 	makeAssignment  = lazyregexp.New(`^\s*(?:export\s+|override\s+)?([\w.-]+)\s*(:*=|\?=|\+=)(.*)`)
 	conditionWord   = lazyregexp.New(`^(ifn?eq|ifn?def|else|endif)\b`)
 	choosesMakefile = lazyregexp.New(`^(-[a-zA-Z]*[Cf]|--(directory|file|makefile))`)
-	compiled        = lazyregexp.New(`(?i)^\.(o|c(|c|pp|xx|u)|f(|or|\d\d))$`)
 	makeReference   = lazyregexp.New(`\$([({][^(){}]*[)}]|\w)`)
 )
 
-func parseMakefile(text, function string) *makefile {
-	m := &makefile{variables: map[string]string{}, function: function}
-	var current *recipe
+func parseMakefile(text string) *makefile {
+	m := &makefile{variables: map[string]string{}}
+	isInRule := false
 	for whole := range strings.Lines(strings.NewReplacer("\\\r\n", " ", "\\\n", " ").Replace(text)) {
 		line, _, _ := strings.Cut(whole, "#")
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
-		if strings.HasPrefix(line, "\t") && current != nil {
-			current.add(whole)
+		if strings.HasPrefix(line, "\t") && isInRule {
 			continue
 		}
 		if match := makeAssignment.FindStringSubmatch(line); match != nil {
 			m.assign(match[1], match[2], match[3])
-			m.addSetting(match[1], line)
-			current = nil
+			isInRule = false
 			continue
 		}
 
-		head, command, _ := strings.Cut(line, ";")
+		head, _, _ := strings.Cut(line, ";")
 		targets, prerequisites, isRule := strings.Cut(m.expand(head), ":")
 		if !isRule {
-			m.addSetting("", line)
 			continue
 		}
 
-		current = &recipe{makeRule: makeRule{targets: strings.Fields(targets)}}
-		m.recipes = append(m.recipes, current)
+		isInRule = true
 		if strings.Contains(prerequisites, "=") { // a variable for these targets
-			current.add(line)
 			continue
 		}
-		current.prerequisites = strings.Fields(strings.NewReplacer(":", " ", "|", " ").Replace(prerequisites))
-		current.add(command)
-		m.rules = append(m.rules, current.makeRule)
+		prerequisites = strings.NewReplacer(":", " ", "|", " ").Replace(prerequisites)
+		m.rules = append(m.rules, makeRule{strings.Fields(targets), strings.Fields(prerequisites)})
 	}
 	return m
 }
@@ -204,7 +206,7 @@ func (m *makefile) expand(text string) string {
 // valueOf takes NAME, or NAME:.c=.o.
 func (m *makefile) valueOf(reference string) string {
 	if strings.ContainsAny(strings.TrimSpace(reference), " \t") && !strings.Contains(strings.Fields(reference)[0], ":") {
-		return m.function
+		return "" // a function
 	}
 	name, change, _ := strings.Cut(reference, ":")
 	from, to, isChanged := strings.Cut(change, "=")

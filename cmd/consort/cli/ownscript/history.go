@@ -23,13 +23,6 @@ func (s *Script) Inputs(ctx context.Context, more ...string) *history.Inputs {
 		}
 	}
 
-	for _, p := range s.dependencyFiles() {
-		if f, isFile := in.Files[s.local(p)]; isFile {
-			f.Dependencies = history.ReadDependencies(s.local(p), s.dependencies.lock)
-			in.Files[s.local(p)] = f
-		}
-	}
-
 	isTooNew := map[string]bool{}
 	for _, p := range s.tooNew {
 		isTooNew[s.local(p)] = true

@@ -78,7 +78,8 @@ func (s *Script) Sources(ctx context.Context, record *history.Record) userapi.Sc
 		case 0:
 			own = append(own, p)
 		case 1:
-			record.Link(&input, makers[0], s.local(p), s.withoutLinks(p))
+			input.Job = makers[0].Job
+			input.Result = makers[0].Result
 			if makers[0].Step.Federation == s.Origin.Federation {
 				produced.Job = makers[0].Job
 			}

@@ -221,6 +221,6 @@ func (o *Origin) FinishJob(ctx context.Context, c *userapi.Client, job *userapi.
 	o.Record.LoadInputs(step).Observe(ran)
 	step.HasFailed = job.Phase != string(uws.Completed)
 	step.Finish()
-	o.Record.DisownRestored(step)
+	step.DisownRestored()
 	return nil
 }

@@ -4,100 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"consort/cmd/consort/cli/history"
 	"consort/shared/shellword"
 )
 
-// Shell is what reads the commands: a POSIX shell, or PowerShell.
-type Shell struct {
-	Quote     func(word string) string
-	IsWindows bool
-}
-
-// quote also escapes the characters that a terminal must not get.
-func (sh Shell) quote(word string) string {
-	isControl := func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }
-	if !strings.ContainsFunc(word, isControl) {
-		return sh.Quote(word)
-	}
-	if sh.IsWindows {
-		return `"` + inPowerShell(word) + `"`
-	}
-
-	var text strings.Builder
-	for _, b := range []byte(word) {
-		if b < ' ' || b > '~' || strings.ContainsRune(`'\!`, rune(b)) {
-			fmt.Fprintf(&text, `\%03o`, b)
-		} else {
-			text.WriteByte(b)
-		}
-	}
-	return "$'" + text.String() + "'"
-}
-
-// inPowerShell escapes a text for double quotes.
-func inPowerShell(word string) string {
-	var text strings.Builder
-	for _, r := range word {
-		if !unicode.IsPrint(r) || strings.ContainsRune("\"$`“”„", r) {
-			fmt.Fprintf(&text, "$([char]::ConvertFromUtf32(%d))", r)
-		} else {
-			text.WriteRune(r)
-		}
-	}
-	return text.String()
-}
-
-// around returns one word with a variable in its middle.
-func (sh Shell) around(before, variable, after string) string {
-	if sh.IsWindows {
-		return `"` + inPowerShell(before) + "${" + variable + "}" + inPowerShell(after) + `"`
-	}
-	return sh.quote(before) + `"$` + variable + `"` + sh.quote(after)
-}
-
-// line runs a command in a directory, and keeps its output in a variable unless that is "".
-func (sh Shell) line(dir, variable, command string) string {
-	if !strings.HasPrefix(dir, ".") && !sh.IsWindows { // against CDPATH, and names that begin with "-"
-		dir = "./" + dir
-	}
-	switch {
-	case dir == ".":
-	case sh.IsWindows:
-		command = "pushd -LiteralPath " + sh.quote(dir) + "; " + command + "; popd"
-	case variable == "":
-		command = "(cd " + sh.cdTarget(dir) + " && " + command + ")"
-	default:
-		command = "cd " + sh.cdTarget(dir) + " && " + command
-	}
-
-	switch {
-	case variable == "":
-		return command
-	case sh.IsWindows:
-		return "$" + variable + " = $(" + command + ")"
-	}
-	return variable + "=$(" + command + ")"
-}
-
-// cdTarget makes ".." lead to the real parent, also if the user has come through a symbolic link.
-func (sh Shell) cdTarget(dir string) string {
-	if strings.HasPrefix(dir, "..") {
-		return "-P " + sh.quote(dir)
-	}
-	return sh.quote(dir)
-}
-
-// chain joins commands, so that each runs after the previous one.
-func (sh Shell) chain(commands []string) string {
-	if sh.IsWindows { // Windows PowerShell has no &&
-		return strings.Join(commands, "; ")
-	}
-	return strings.Join(commands, " && ")
-}
+// This file writes the lines to paste. They have no text from a server except valid ids.
 
 // commandWriter writes the commands of a Project.
 type commandWriter struct {
@@ -122,14 +34,9 @@ func (p *Project) commands(shell Shell) []string {
 	}
 
 	lines := []string{}
-	var advised []*task
 	for _, t := range failuresLast(p.tasks) {
-		if own := w.linesOf(t); own != nil {
-			lines = append(lines, own...)
-			advised = append(advised, t)
-		}
+		lines = append(lines, w.linesOf(t)...)
 	}
-	p.warnOfOverwrites(advised)
 	return lines
 }
 
@@ -143,19 +50,16 @@ func (w commandWriter) linesOf(t *task) []string {
 	case !t.mustRun && s.Sweep == "":
 		return []string{w.attach(t.awaited, w.quote(t.awaited.ID))}
 	case t.obstacle != "":
-		w.explainObstacle(t)
 		return nil
 	case w.isLater[t]:
-		w.notef("After these commands, run consort status again to get the command for %s.", title(s))
-		return nil
-	case s.Kind == history.Older:
+		w.warnf("After these commands, run consort status again to get the command for %s.", title(s))
 		return nil
 	case s.Kind == history.Download:
 		return []string{"consort " + w.join(s, slices.Concat(s.Words, []string{"-d", w.shown(s.Dir)}))}
 	}
 
 	variable := w.variables[t]
-	words := optionWords(t.options())
+	words := optionWords(w.optionsOf(t))
 	switch {
 	case variable != "":
 		words = append(words, "--detach")
@@ -167,12 +71,7 @@ func (w commandWriter) linesOf(t *task) []string {
 	if strings.HasPrefix(s.Words[0], "-") {
 		words = append(words, "--")
 	}
-
-	if t.buildsAll {
-		words = append(words, buildingAll(s)...)
-	} else {
-		words = append(words, s.Words...)
-	}
+	words = append(words, s.Words...)
 
 	command := "consort run " + w.join(s, words) + shellword.Redirections(s.Stdin, s.Stdout, w.quote)
 	line := w.line(w.shown(s.Dir), variable, command)
@@ -180,14 +79,6 @@ func (w commandWriter) linesOf(t *task) []string {
 		return []string{line}
 	}
 	return []string{line, w.attach(s, `"$`+variable+`"`)}
-}
-
-// explainObstacle says why a task has no command, unless a row or another warning has said that.
-func (p *Project) explainObstacle(t *task) {
-	if t.obstacle != t.reason && !p.isExplained[t.obstacle] {
-		p.notef("No command can be suggested for %s, because %s.", title(t.last()), t.obstacle)
-	}
-	p.isExplained[t.obstacle] = true
 }
 
 // attach returns the command that delivers the files of a job. It works in any directory, unless it names a file.
@@ -205,6 +96,24 @@ func (w commandWriter) attach(s *history.Step, quotedJob string) string {
 		dir = w.shown(s.Dir)
 	}
 	return w.line(dir, "", command)
+}
+
+// optionsOf returns the recorded options. A --with for a deleted input would be refused, and lacking files are added.
+func (p *Project) optionsOf(t *task) []history.Option {
+	s := t.last()
+	options := slices.Clone(s.Options)
+	if s == t.done {
+		for _, path := range p.record.LoadInputs(s).Additions() {
+			options = append(options, history.Option{Name: "with", Value: path})
+		}
+	}
+	return slices.DeleteFunc(options, func(o history.Option) bool { return o.Name == "with" && t.isDeleted(s.Local(o.Value)) })
+}
+
+// isDeleted reports whether a path is missing, and no earlier step will write there.
+func (t *task) isDeleted(path string) bool {
+	isWritten := slices.ContainsFunc(t.needs, func(n need) bool { return history.IsWithin(n.path, path) })
+	return !isWritten && !exists(path) && !strings.ContainsAny(path, "*?[{")
 }
 
 func optionWords(options []history.Option) (words []string) {
@@ -233,7 +142,7 @@ func (w commandWriter) join(s *history.Step, words []string) string {
 func (w commandWriter) withNewestJob(s *history.Step, word string) string {
 	for job := range s.References {
 		before, after, isNamed := strings.Cut(word, ":"+job+"/")
-		source := w.followed(s, job)
+		source, _ := w.referenced(s, job)
 		switch {
 		case !isNamed || source == nil:
 		case w.variables[source] != "":

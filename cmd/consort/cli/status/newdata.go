@@ -6,347 +6,169 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"consort/cmd/consort/cli/history"
 	"consort/cmd/consort/cli/project"
-	"consort/shared/script"
 )
 
-// findNewData finds the files that a task has not read, and that resemble some of its inputs.
-func (p *Project) findNewData(t *task) {
-	families := map[string][]input{}
-	products := map[string][]input{} // by script and type
-	for _, in := range t.inputs {
-		if !t.done.Inputs.IsUsedData(in.Input) {
+// Rule 3: a job may be out of date if a new file has the directory and the extension of data that the job has read.
+
+// newData keeps what many jobs have in common.
+type newData struct {
+	listed   map[string]map[string][]string // history.Families, by directory
+	appeared map[string][]string            // see appearedSince
+}
+
+// newDataOf returns the doubts about files that a job might have read if it had got them.
+func (p *Project) newDataOf(s *history.Step) (doubts []verdict) {
+	if !s.IsDelivered {
+		return nil
+	}
+	inputs := p.record.LoadInputs(s)
+	for _, name := range slices.Sorted(maps.Keys(inputs.Lacking)) {
+		if path := p.withoutLinks(s.Local(name)); exists(path) {
+			text := "the job did not get " + p.shown(path) + ", which an earlier run has read"
+			doubts = append(doubts, p.doubt(MaybeOutdated, cause{causeKey: causeKey{kind: s.Lacked(), path: path}, text: text}))
+		}
+	}
+
+	matches := matchesOfEach(s)
+	for _, path := range p.newRows(s, matches) {
+		doubts = append(doubts, p.doubtFile(MaybeOutdated, causeKey{history.NewData, p.withoutLinks(path), newRow}, "is new"))
+	}
+
+	searched := p.searchedFamilies(s, matches)
+	for _, family := range slices.Sorted(maps.Keys(searched)) {
+		for _, path := range p.appearedSince(family, inputs.Present[family]) {
+			_, isInput := inputs.Files[path]
+			if !isInput && !matches[path] && !p.isOfLaterStep(path, s, searched[family]) {
+				doubts = append(doubts, p.doubtFile(MaybeOutdated, causeKey{kind: history.NewData, path: p.withoutLinks(path)}, "is new"))
+			}
+		}
+	}
+	return doubts
+}
+
+// newRow is the causeKey.was of a file that a pattern of --each matches.
+const newRow = "row"
+
+// matchesOfEach returns the files and folders that the values of --each stand for now.
+func matchesOfEach(s *history.Step) map[string]bool {
+	matches := map[string]bool{}
+	dir := project.Dir{Here: s.Dir}
+	for _, each := range s.Values("each") {
+		_, values, _ := strings.Cut(each, "=")
+		for value := range strings.SplitSeq(values, ",") {
+			pattern, isFile := strings.CutPrefix(strings.Trim(value, `"`), "@")
+			if !isFile {
+				continue
+			}
+			for _, match := range dir.Glob(dir.Shown(s.Local(pattern))) {
+				matches[s.Local(match)] = true
+			}
+		}
+	}
+	return matches
+}
+
+// newRows returns the matches for which a sweep has no row.
+func (p *Project) newRows(s *history.Step, matches map[string]bool) (paths []string) {
+	if len(matches) == 0 {
+		return nil
+	}
+	hasRow := map[string]bool{}
+	for path := range p.record.LoadInputs(s).Files {
+		for ; path != filepath.Dir(path) && !hasRow[path]; path = filepath.Dir(path) {
+			hasRow[path] = true
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(matches)) {
+		if !hasRow[path] && !p.isOfLaterStep(path, s, nil) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// searchedFamilies returns the families of the data that a job has read although its command does not name them. Each
+// has the scripts that have made those data.
+func (p *Project) searchedFamilies(s *history.Step, matches map[string]bool) map[string]map[string]bool {
+	inputs := p.record.LoadInputs(s)
+	named := s.Named()
+	isInRowFolder := func(path string) bool {
+		for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+			if matches[dir] {
+				return true
+			}
+		}
+		return false
+	}
+
+	searched := map[string]map[string]bool{}
+	for path, in := range inputs.Files {
+		family := history.Family(path)
+		_, isListed := inputs.Present[family]
+		isNamed := named[path] || in.IsOfRow && !isInRowFolder(path)
+		if !isListed || isNamed || !inputs.IsUsedData(in) {
 			continue
 		}
-		families[history.Family(in.path)] = append(families[history.Family(in.path)], in)
-		if in.maker != nil && !isSameScript(in.maker, t) {
-			kind := in.maker.last().Main + filepath.Ext(in.path)
-			products[kind] = append(products[kind], in)
+		if searched[family] == nil {
+			searched[family] = map[string]bool{}
+		}
+		for _, maker := range p.makersOf(path) {
+			if maker.Main != "" && maker.Main != s.Main {
+				searched[family][maker.Main] = true
+			}
 		}
 	}
-
-	t.named = t.done.Named()
-	for _, family := range slices.Sorted(maps.Keys(t.done.Inputs.Present)) {
-		if !t.hasPicked(families[family]) {
-			p.addNewData(t, families[family], p.newOwnFiles(t, family))
-		}
-	}
-	for _, series := range t.done.Inputs.Series {
-		p.addNewDirs(t, series, families)
-	}
-	for _, kind := range slices.Sorted(maps.Keys(products)) {
-		if !t.hasPicked(products[kind]) {
-			p.addNewData(t, products[kind], p.newProducts(t, products[kind]))
-		}
-	}
+	return searched
 }
 
-// addNewDirs adds the user's files in the further directories of a series. families has the inputs.
-func (p *Project) addNewDirs(t *task, series history.Series, families map[string][]input) {
-	var read []input
-	for _, dir := range series.Known {
-		read = append(read, families[filepath.Join(series.Parent, dir, series.Family)]...)
+// appearedSince returns the data files of a family that are not in a list.
+func (p *Project) appearedSince(family string, present history.List) (paths []string) {
+	known := &p.newData
+	if known.listed == nil {
+		known.listed = map[string]map[string][]string{}
+		known.appeared = map[string][]string{}
 	}
-	for _, dir := range series.NewDirs() {
-		p.addNewData(t, read, slices.DeleteFunc(series.FilesIn(dir), func(path string) bool { return p.makerOf(path) != nil }))
-	}
-}
-
-// newOwnFiles returns the files of a family that have appeared, and that no job has produced.
-func (p *Project) newOwnFiles(t *task, family string) (paths []string) {
-	present := t.done.Inputs.Present[family]
-	key := fmt.Sprintf("%q %q", family, present) // many tasks have the same list
-	if known, isKnown := p.appeared[key]; isKnown {
-		return known
+	key := fmt.Sprintf("%q %q", family, present)
+	if paths, isKnown := known.appeared[key]; isKnown {
+		return paths
 	}
 
 	dir := filepath.Dir(family)
-	if p.listed[dir] == nil {
-		p.listed[dir] = history.Families(dir)
+	if known.listed[dir] == nil {
+		known.listed[dir] = history.Families(dir)
 	}
 	before := p.record.Expand(present)
-	for _, name := range p.listed[dir][family] {
+	for _, name := range known.listed[dir][family] {
 		path := filepath.Join(dir, name)
-		if _, wasPresent := slices.BinarySearch(before, name); !wasPresent && p.makerOf(path) == nil {
+		if _, wasPresent := slices.BinarySearch(before, name); !wasPresent && !project.IsLocalCode(path) {
 			paths = append(paths, path)
 		}
 	}
-	p.appeared[key] = paths
+	known.appeared[key] = paths
 	return paths
 }
 
-// makerOf returns the step that has produced a file, or nil.
-func (p *Project) makerOf(path string) *history.Step {
-	if made, _ := p.record.At(p.withoutLinks(path)); made.SHA256 != "" {
-		return made.Step
+// makersOf returns the jobs that wrote the bytes of a file.
+func (p *Project) makersOf(path string) []*history.Step {
+	f := p.fileAt(p.withoutLinks(path))
+	if f.made.Step == nil {
+		return f.printers
 	}
-	return nil
+	return append(slices.Clip(f.printers), f.made.Step)
 }
 
-// newProducts returns the further outputs of the script that has written some inputs.
-func (p *Project) newProducts(t *task, read []input) (paths []string) {
-	since := t.done.Started
-	if t.lists(read) {
-		since = t.steps[0].First
+// isOfLaterStep reports whether a job's own command or a later step has made a file. A later step uses the job's results,
+// or has first run after it. But the scripts that have made the job's data are earlier steps, whatever their arguments.
+func (p *Project) isOfLaterStep(path string, s *history.Step, dataScripts map[string]bool) bool {
+	isLater := func(maker *history.Step) bool {
+		if maker.Kind != history.Run {
+			return false
+		}
+		isNewer := maker.First.After(s.First) && !dataScripts[maker.Main]
+		return isNewer || p.byStep[maker].uses(p.byStep[s])
 	}
-	isRead := map[string]bool{}
-	isPlace := map[string]bool{}
-	isMaker := map[*task]bool{}
-	for _, in := range read {
-		isRead[p.withoutLinks(in.path)] = true
-		isMaker[in.maker] = true
-		for _, place := range placesOf(p.withoutLinks(in.path), in.maker) {
-			isPlace[place] = true
-		}
-	}
-
-	for _, other := range p.byKey {
-		isRelated := isMaker[other] || isSameScript(other, read[0].maker)
-		if !isRelated && (!t.isBlind() || other == t) {
-			continue
-		}
-		for _, path := range other.files {
-			if !isRelated && filepath.Dir(path) == t.done.Dir { // the outputs of later steps are there, too
-				continue
-			}
-			if isRead[path] || other.hasDelivered(path, since) {
-				continue
-			}
-			if slices.ContainsFunc(placesOf(path, other), func(place string) bool { return isPlace[place] }) && exists(path) {
-				paths = append(paths, path)
-			}
-		}
-	}
-	slices.Sort(paths)
-	return paths
-}
-
-// placesOf returns patterns that a script may use to find an output: out/*.txt, or scan/*/n.txt.
-func placesOf(path string, maker *task) []string {
-	places := []string{history.Family(path)}
-	sweep := maker.last().Sweep
-	if sweep != "" { // the files can be named after their rows
-		path = history.Family(path)
-	}
-	for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		places = append(places, sweep+filepath.Join(filepath.Dir(dir), "*", path[len(dir):]))
-	}
-	return places
-}
-
-func (t *task) hasDelivered(path string, before time.Time) bool {
-	return slices.ContainsFunc(t.steps, func(s *history.Step) bool {
-		out := s.Outputs[path]
-		return out.SHA256 != "" && out.Delivered < before.UnixNano()
-	})
-}
-
-// lists reports whether the command, and not the script, has chosen some inputs.
-func (t *task) lists(read []input) bool {
-	return len(read) > 0 && !slices.ContainsFunc(read, func(in input) bool { return !in.IsOfRow && !t.named[in.path] })
-}
-
-// hasPicked reports whether the user has named the one file that was read. Similar files are no new data.
-func (t *task) hasPicked(read []input) bool {
-	return len(read) == 1 && t.lists(read) && !covers(t.patterns(), read[0].path)
-}
-
-// patterns returns the wildcards that no shell has expanded.
-func (t *task) patterns() []string {
-	return slices.DeleteFunc(slices.Collect(maps.Keys(t.named)), func(path string) bool { return !strings.ContainsAny(path, "*?[") })
-}
-
-// covers reports whether an absolute pattern matches a file, or a directory above it.
-func covers(patterns []string, path string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool { return project.Matches(pattern, filepath.ToSlash(path)) })
-}
-
-func (p *Project) addNewData(t *task, read []input, paths []string) {
-	if paths == nil || t.hasPicked(read) {
-		return
-	}
-	patterns := t.patterns()
-	hasPattern := t.lists(read) && covers(patterns, read[0].path)
-
-	for _, path := range paths {
-		if hasPattern && covers(patterns, path) && excludes(t.last(), t.last().Values("without"), path) {
-			t.obstacle = "the new file " + p.shown(path) + " matches both --each and --without"
-		}
-		if t.isSettled(path) || hasPattern && !covers(patterns, path) || p.hasOwnJob(t, read, path) {
-			continue
-		}
-		if !hasPattern || slices.Contains(t.done.Inputs.Unsent, path) {
-			t.guessed = append(t.guessed, path)
-			continue
-		}
-
-		t.newRows = append(t.newRows, path)
-		if maker := p.byStep[p.makerOf(path)]; maker != nil {
-			t.needs = append(t.needs, need{task: maker, path: path, isDoubt: true})
-		}
-	}
-}
-
-// isSettled reports whether a file is an input already, or the user has ruled it out.
-func (t *task) isSettled(path string) bool {
-	s := t.done
-	if _, isInput := s.Inputs.Files[path]; isInput || slices.Contains(s.Inputs.Ignored, path) {
-		return true
-	}
-	return excludes(s, s.Values("without"), path)
-}
-
-// excludes reports whether patterns of --without in a step's command match a file.
-func excludes(s *history.Step, patterns []string, path string) bool {
-	dir := project.Dir{Here: s.Dir}
-	return dir.Excludes(patterns, dir.Shown(path))
-}
-
-// hasOwnJob reports whether another job of the script has read a file in place of some inputs, as with one job a night.
-func (p *Project) hasOwnJob(t *task, read []input, path string) bool {
-	for _, other := range p.byKey {
-		if other.done == nil || !isSameScript(other, t) {
-			continue
-		}
-		its := p.record.LoadInputs(other.done)
-		isReplaced := func(in input) bool { return in.IsReadData() && !its.IsUsedData(its.Files[in.path]) }
-		if its.Files[path].IsReadData() && slices.ContainsFunc(read, isReplaced) {
-			return true
-		}
-	}
-	return false
-}
-
-func (p *Project) judgeNewRows(t *task) {
-	if t.newRows != nil {
-		t.outdate(MaybeOutdated, p.shown(t.newRows[0])+" is new")
-	}
-}
-
-func (p *Project) judgeLacking(t *task) {
-	for _, name := range slices.Sorted(maps.Keys(t.done.Inputs.Lacking)) {
-		if path := t.done.Local(name); exists(path) {
-			t.outdate(MaybeOutdated, "the job did not get "+p.shown(path)+", which an earlier run has read")
-			return
-		}
-	}
-
-	t.mentioned = p.findMentioned(t.done)
-	if t.mentioned != nil {
-		t.outdate(MaybeOutdated, "the script seems to use "+p.some(t.mentioned)+", which the job did not get")
-	}
-}
-
-// findMentioned returns the paths of which "consort run" has warned, except those to which the job has written. A
-// makefile also names the files that it only builds or deletes.
-func (p *Project) findMentioned(s *history.Step) (paths []string) {
-	for _, name := range s.Inputs.Mentioned {
-		path := s.Local(name)
-		isDismissed := slices.Contains(s.Inputs.Ignored, path)
-		if exists(path) && !isDismissed && !s.IsMake() && !s.HasOutputsAt(p.withoutLinks(path)) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
-
-// mentionHints says how to dismiss the guesses of findMentioned.
-func (p *Project) mentionHints(shell Shell) (hints []string) {
-	for _, t := range p.tasks {
-		if t.mentioned != nil {
-			hints = append(hints, "If "+title(t.done)+" does not need "+p.some(t.mentioned)+
-				", run: consort status --ignore "+shell.quote(p.shown(t.mentioned[0])))
-		}
-	}
-	return hints
-}
-
-// hints has one hint for each directory with new files. A task that runs again anyway needs none.
-func (p *Project) hints(shell Shell) []string {
-	const mostNamed = 3
-
-	files := map[string][]string{}
-	readers := map[string][]string{}
-	for _, t := range p.tasks {
-		if t.mustRun {
-			continue
-		}
-		for _, path := range t.guessed {
-			if p.isPrinted[p.withoutLinks(path)] && p.makerOf(path) == nil {
-				continue
-			}
-			dir := filepath.Dir(path)
-			files[dir] = append(files[dir], path)
-			readers[dir] = append(readers[dir], title(t.done))
-		}
-	}
-
-	hints := []string{}
-	for _, dir := range slices.Sorted(maps.Keys(files)) {
-		paths := slices.Compact(slices.Sorted(slices.Values(files[dir])))
-		subject := p.shown(paths[0]) + " is new, and resembles"
-		if len(paths) > 1 {
-			subject = p.some(paths) + " are new, and resemble"
-		}
-
-		if len(paths) > mostNamed {
-			paths = []string{dir}
-		}
-		command := "consort status"
-		for _, path := range paths {
-			command += " --ignore " + shell.quote(p.shown(path))
-		}
-		hints = append(hints, fmt.Sprintf("%s the inputs of %s. Consort only guesses that this matters; to dismiss the hint, run: %s",
-			subject, project.Some(slices.Compact(readers[dir])), command))
-	}
-	return hints
-}
-
-// options returns the recorded options. A --with for a deleted input would be refused, and a --without for a needed
-// input would fail again. Lacking files are added.
-func (t *task) options() []history.Option {
-	s := t.last()
-	options := slices.Clone(s.Options)
-	if s == t.done && s.Inputs != nil {
-		for _, path := range s.Inputs.Additions() {
-			options = append(options, history.Option{Name: "with", Value: path})
-		}
-		for _, path := range t.mentioned {
-			options = append(options, history.Option{Name: "with", Value: project.Dir{Here: s.Dir}.Shown(path)})
-		}
-	}
-	return slices.DeleteFunc(options, func(o history.Option) bool {
-		isExcluded := func(path string) bool { return excludes(s, []string{o.Value}, path) }
-		if o.Name == "without" {
-			return slices.ContainsFunc(t.needed, isExcluded)
-		}
-		return o.Name == "with" && t.isDeleted(s.Local(o.Value))
-	})
-}
-
-// findNeeded compares a failed run with the last successful one. A script can do without its own old outputs.
-func (p *Project) findNeeded(t *task) {
-	if !t.last().HasFailed {
-		return
-	}
-	for _, s := range slices.Backward(t.steps) {
-		if !s.IsDelivered || s.HasFailed {
-			continue
-		}
-		for path, in := range p.record.LoadInputs(s).Files {
-			if in.Access == script.Read && !slices.Contains(in.Writers, s.Key()) {
-				t.needed = append(t.needed, path)
-			}
-		}
-		return
-	}
-}
-
-// isDeleted reports whether a path is missing, and no earlier step will write there.
-func (t *task) isDeleted(path string) bool {
-	isWritten := slices.ContainsFunc(t.needs, func(n need) bool { return history.IsWithin(n.path, path) })
-	return !isWritten && !exists(path) && !strings.ContainsAny(path, "*?[{")
+	return slices.ContainsFunc(p.makersOf(path), isLater)
 }

@@ -23,7 +23,10 @@ type Facts struct {
 	Retracted map[string]bool   // the entities, also withoutOwner, and their SHA-256
 }
 
-const sourceChanged = "the source of an input has changed"
+const (
+	sourceChanged  = "the source of an input has changed"
+	inputRetracted = "an input is retracted"
+)
 
 func (f Facts) hasRetractedContent(c history.Content) bool {
 	return script.IsDistinctive(c.Size) && f.Retracted[c.SHA256]
@@ -52,15 +55,16 @@ func (f Facts) progressOf(s *history.Step) State {
 	return cmp.Or(f.Progress[s.ID], NotDownloaded)
 }
 
-// Ask collects the facts. After an error, it returns those that it has.
-func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
+// Ask collects the facts. After an error, the project has those that were found.
+func (p *Project) Ask(ctx context.Context, c *userapi.Client) error {
 	facts := Facts{map[string]State{}, map[string]string{}, map[string]bool{}}
+	p.facts = facts
 	if len(p.tasks) == 0 {
-		return facts, nil
+		return nil
 	}
 	server, err := askVersion(ctx, c)
 	if err != nil {
-		return facts, err
+		return err
 	}
 
 	var hasOwn, hasOthersPending bool
@@ -80,18 +84,18 @@ func (p *Project) Ask(ctx context.Context, c *userapi.Client) (Facts, error) {
 				facts.Problems[s.ID], err = askProblem(ctx, c, s.ID)
 			}
 			if err != nil && !userapi.IsNotFound(err) {
-				return facts, err
+				return err
 			}
 		}
 	}
 	if hasOthersPending || !hasOwn { // old trials with "consort dev" are no reason for a warning
-		p.notef("Some jobs were not submitted to %s but to another federation, so their phases and retractions "+
+		p.warnf("Some jobs were not submitted to %s but to another federation, so their phases and retractions "+
 			"were not checked.", c.Server())
 	}
 	if err := askRetractions(ctx, c, facts.Retracted); err != nil || len(facts.Retracted) == 0 {
-		return facts, err
+		return err
 	}
-	return facts, p.askReused(ctx, c, facts.Retracted)
+	return p.askReused(ctx, c, facts.Retracted)
 }
 
 // askReused adds the outputs of the jobs that have reused retracted outputs.
@@ -139,7 +143,7 @@ func (p *Project) askProgress(ctx context.Context, c *userapi.Client, s *history
 	}
 	switch uws.Phase(job.Phase) {
 	case uws.Held:
-		p.notef("Job %s is held. Continue it with: consort job run %[1]s", s.ID)
+		p.warnf("Job %s is held. Continue it with: consort job run %[1]s", s.ID)
 	case uws.Completed:
 		p.record.LoadInputs(s).Observe(job)
 		s.Inputs.Narrow()
@@ -174,7 +178,7 @@ func askProblem(ctx context.Context, c *userapi.Client, id string) (string, erro
 	case err != nil:
 		return "", err
 	case slices.ContainsFunc(job.Inputs, func(in userapi.Input) bool { return in.Retracted != nil }):
-		return "an input is retracted", nil
+		return inputRetracted, nil
 	case job.Outdated:
 		return sourceChanged, nil
 	}
