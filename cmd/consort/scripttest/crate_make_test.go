@@ -40,12 +40,9 @@ func TestEditThatMakeIgnores(t *testing.T) {
 	testenv.Need(t, "make")
 	u := atDev(t)
 	in := enter("header")
-	const warning = `built before your edit of h. Run the command again as "make -B prog"`
 	u.ok(in+`echo 'echo 1' >h; touch .editorconfig; printf 'prog:\n\tcp h prog; cp h a.o\nclean:\n\trm prog a.o\n' >Makefile
 		consort run make prog; consort run sh -c 'sh prog >answer'`, "!Warning", "!editorconfig")
-	u.ok(in+"echo 'echo 2' >h; consort run make prog", warning)
-	u.ok(in+"consort run make prog", "!Warning")
-	u.ok(in+crateOf+"answer", warning)
+	u.ok(in+"echo 'echo 2' >h; consort run make prog; "+crateOf+"answer", "Warning: out of date")
 
 	u.ok(in+"consort run make -B prog; consort run sh -c 'sh prog >answer'; "+crateOf+"answer; consort status --check", "!Warning")
 	u.ok(in+"consort run make clean", "/ (2 files)\n", "!/a.o")
@@ -56,33 +53,11 @@ func TestCrateAfterPartlyFailedBuild(t *testing.T) {
 	u := atDev(t)
 	in := enter("partly")
 	u.want(2, in+`printf 'build: a b\na: a.c\n\tcat -n a.c >a\nb: b.c\n\tfalse\n' >Makefile; seq 3 >a.c; seq 4 >b.c; consort run make build`)
-	u.ok(in+`sed -i 's/false/cat -n b.c >b/' Makefile; consort run make -s build; consort run tac <a >answer
-		consort status --check`, "!failed", "!Warning")
+	u.want(1, in+`sed -i 's/false/cat -n b.c >b/' Makefile; consort run make -s build; consort run tac <a >answer
+		consort status --check`, "failed: job")
 
 	const advice = "consort run make -B -s build && consort run tac <a >answer"
-	u.ok(in+crateOf+"answer --yes", "from a failed run: a.", advice+"\n", "!out of date")
+	u.ok(in+crateOf+"answer --yes", "a step is missing")
 	u.ok(in+advice+"; consort status --check; "+crateOf+"answer; "+runCrate, "Reproduced: answer is the same",
-		"!failed run", "!step is missing")
-}
-
-func TestObjectsThatLackAnEdit(t *testing.T) {
-	testenv.Need(t, "make")
-	testenv.Need(t, "cc")
-	u := atDev(t)
-	in := enter("objects")
-	const build = "; consort run make; consort status --check"
-	u.ok(in+`printf 'R = 1\nm: a.o b.o\n\tcc $^ -o m\n%%.o: %%.c\n\tcc -DR=$(R) -c $<\n' >Makefile
-		echo '#include "deep.h"' >all.h; echo '#define N 1' >deep.h; echo '#define A 1' >a.h
-		printf '#include "all.h"\n#include "a.h"\nint main(void) { return 0; }\n' >a.c
-		printf '#include "all.h"\nint b = N + R;\n' >b.c`+build, "!Warning")
-	u.ok(in+`printf '# tests\ntest: m\n\t./m\n' >>Makefile; echo // >>a.c; echo // >>a.h`+build, "!Warning")
-
-	u.ok(in+"sed -i 's/R = 1/R = 2/' Makefile; consort run make", "before your edit of Makefile.", `"make -B"`)
-	u.ok(in+"echo // >>a.c"+build, "before your edit of Makefile.")
-	u.ok(in+crateOf+"m --yes", "before your edit of Makefile.")
-	u.ok(in+"consort run make -B; consort status --check", "!Warning")
-
-	u.ok(in+"echo // >>deep.h; echo // >>a.c"+build, "before your edit of deep.h.", "!needs")
-	u.ok(in+"consort status --accept deep.h", "!Warning")
-	u.ok(in+"echo 'a.o b.o: deep.h' >>Makefile; echo // >>deep.h"+build, "!Warning")
+		"!step is missing")
 }

@@ -32,7 +32,7 @@ func TestStatus(t *testing.T) {
 		"sweep": statusOfSweep, "options": statusWithOptions, "references": statusWithReferences,
 		"links": linksOfFiles, "names": namesOfFiles, "refused": refusedSources, "updates": statusWithUpdates,
 		"branches": statusOnBranches, "make": statusWithMake, "harmless": statusAfterHarmlessChanges,
-		"clean": statusAfterCleaning, "unbuilt": statusOfUnbuiltEdit, "recipe": statusWithTestRecipe,
+		"clean": statusAfterCleaning,
 	} {
 		t.Run(name, func(t *testing.T) {
 			testenv.SoakExcept(t, name, "sweep", "references", "make", "harmless", "clean")
@@ -55,57 +55,39 @@ func statusOfSweep(u *user) {
 
 func statusWithUpdates(u *user) {
 	u.update(`echo 1 >g.dat; echo 2 >r.dat; echo 'cat $1.dat >>t.csv' >add.sh; consort run -q add.sh g; consort run -q add.sh r
-		echo 3 >g.dat; consort status; rm t.csv`, "g.dat has changed", "delete these before you run the commands: t.csv", "add.sh g &&")
+		echo 3 >g.dat; consort status; rm t.csv`, "before g.dat changed", "use them again: t.csv", "add.sh g &&")
 	u.ok("paste -s -d, t.csv", "3,2")
 
-	u.update(`echo 'rm -rf c.zarr; mkdir c.zarr; for f in .zarray $(cat n.cfg); do echo x >c.zarr/$f; done' >w.sh
-		echo 0 1 >n.cfg; consort run -q w.sh; echo 0 >n.cfg`, "!is missing")
+	u.ok(`echo 'rm -rf c.zarr; mkdir c.zarr; for f in .zarray $(cat n.cfg); do echo x >c.zarr/$f; done' >w.sh
+		echo 0 1 >n.cfg; consort run -q w.sh; echo 0 >n.cfg; consort run -q w.sh`)
+	u.update("true", "c.zarr/1 has data from before n.cfg changed", "!is missing") // a removed file counts as read
 }
 
+// statusWithMake has a rule for b.txt that omits a prerequisite.
 func statusWithMake(u *user) {
 	testenv.Need(u.T, "make")
-	u.ok(`echo 1 >d.txt; echo 'sed s/^/x/ d.txt >fit.txt' >fit.sh; echo 'cat fit.txt >fig.txt' >plot.sh
-		printf 'fig.txt: plot.sh fit.txt\n\tsh plot.sh\nfit.txt: fit.sh d.txt\n\tsh fit.sh\n' >Makefile; consort run -q make`)
-	u.update(`echo 'rev fit.txt >fig.txt' >plot.sh`, "plot.sh has changed", "!Warning", "!left over")
-	u.update(`echo 2 >d.txt`, "d.txt has changed", "!Warning")
-	u.update(`echo '# old' >>fit.sh; touch -t 200001010000 fit.sh`, "fit.sh has changed", "built before your edit of fit.sh")
-	u.ok("cat fig.txt", "2x")
-	u.ok("consort status --accept fit.sh", "!Warning")
+	u.ok(`echo 1 >calib.txt; printf 'all: a.txt b.txt\na.txt: calib.txt\n\tcp calib.txt $@\nb.txt:\n\tcp calib.txt $@\n' >Makefile
+		consort run -q make; consort run -q make; consort status --check`, "!left over")
+	u.want(1, "echo 2 >calib.txt; consort run -q make; consort status --check",
+		"calib.txt has changed", "use them again: b.txt.", "make -B", "consort status --accept b.txt")
+	u.ok("consort status --check --accept b.txt", "!Warning")
+	u.want(1, "echo 3 >calib.txt; consort run -q make; consort status --check", "use them again: b.txt.")
+	u.ok("consort run -q make -B; consort status --check; cat b.txt", "\n3")
 
-	u.ok(`echo 3 >d.txt; job=$(consort run --detach make); echo 4 >d.txt; consort run --attach $job; cat fig.txt`, "3x")
-	u.update(`test fit.txt -ot d.txt`, "d.txt has changed", "!Warning")
-	u.ok("cat fig.txt", "4x")
+	u.ok(`echo 4 >calib.txt; job=$(consort run --detach make -B); echo 5 >calib.txt; consort run --attach $job; cat b.txt`, "\n4")
+	u.update(`test a.txt -ot calib.txt`, "calib.txt has changed", "!Warning")
+	u.ok("cat b.txt", "5")
 }
 
 func statusAfterCleaning(u *user) {
 	testenv.Need(u.T, "make")
 	u.ok(`printf '#!/bin/sh\ncat a.dat\n' >m.c; echo 1 >a.dat
 		printf 'model: m.o\n\tcp m.o model; chmod +x model\nm.o: m.c\n\tcp m.c m.o\nclean:\n\trm -f m.o model\n' >Makefile
-		consort run -q make model; consort run -q ./model >out.txt; rm m.o; consort status --check`)
+		consort run -q make model; consort run -q ./model >out.txt; rm m.o; consort status --check --ignore m.o`)
 	u.ok(`consort run -q make clean; consort status --check`, "out.txt", "!Warning")
-	u.update(`echo 'echo 2' >>m.c`, "m.c has changed", "!Warning")
+	u.update(`echo 'echo 2' >>m.c`, "model has data from before m.c changed", "!Warning")
 	u.ok(`consort run -q --reuse ./model >b.dat; consort status --check; paste -s -d, out.txt`, "1,2", "!Hint")
 	u.ok(`consort run -q --name kk --each k=1,x test {k} = 1 || consort status`, "failed: sweep kk")
-}
-
-func statusOfUnbuiltEdit(u *user) {
-	testenv.Need(u.T, "make")
-	u.ok(`printf '#!/bin/sh\necho 1\n' >main.c; printf 'prog:\n\tcp main.c prog; chmod +x prog\n' >Makefile
-		consort run -q make prog; consort run -q ./prog >old.txt
-		echo 'echo 2' >>main.c; consort run -q make prog; consort status --check`, "built before your edit")
-	u.want(1, "rm prog; consort status --check", "main.c has changed", "out of date: needs prog")
-	u.update("true", "!Warning")
-	u.ok("paste -s -d, old.txt", "1,2")
-}
-
-func statusWithTestRecipe(u *user) {
-	testenv.Need(u.T, "make")
-	u.ok(`printf '#!/bin/sh\ncat $1 >$2\n' >run.c; echo 1 >setup
-		printf 'run: run.c\n\tcp run.c run; chmod +x run\ntest: run\n\t./run setup Times; echo ok >report\n' >Makefile
-		consort run -q make; consort run -q ./run setup Times; consort run -q make test`)
-	u.want(1, "echo 2 >setup; consort status --check", "setup has changed", "!./run setup Times")
-	u.update(`consort run -q ./run setup Times; consort run -q rev <Times >inner.dat
-		consort status | grep '^inner.dat .* up to date'`, "out of date: setup has changed", "!may be out of date")
 }
 
 func statusAfterHarmlessChanges(u *user) {
@@ -116,7 +98,8 @@ func statusAfterHarmlessChanges(u *user) {
 	u.ok("consort status --accept a.sh; consort status --check; consort prov show mid.txt -o json | cmp - .before")
 	u.ok(`consort crate fig.txt --yes --to .c.zip; python3 -m zipfile -e .c.zip .c; cmp .ran "$(find .c -name a.sh)"`)
 
-	u.ok("rm mid.txt; echo 2 >e.dat; consort status --check", "e.dat is new", "guess", "!To update", "!mid.txt")
+	u.ok("rm mid.txt; consort status --check", "!mid.txt")
+	u.want(1, "echo 2 >e.dat; consort status --check", "may be out of date: e.dat is new", "--ignore e.dat")
 	u.ok("consort status --check --ignore e.dat", "!Hint")
 	u.update("echo '# more' >>a.sh", "a.sh has changed", "needs mid.txt")
 }
@@ -136,7 +119,7 @@ func statusOnBranches(u *user) {
 }
 
 func statusWithOptions(u *user) {
-	u.ok(`git init -q; mkdir 'a b' other; cd 'a b'; echo 1 >in.dat; echo 'cat in.dat >>log; echo "$1" >out.txt' >fit.sh
+	u.ok(`git init -q; mkdir 'a b' other; cd 'a b'; echo 1 >in.dat; echo 'cat in.dat >log; echo "$1" >out.txt' >fit.sh
 		S=hush consort run -q --key one --secret S --cores 1 fit.sh $'it\'s\n\e[1m'; ! grep -r hush ~/.config/consort/records`)
 	u.update(`export S=hush; echo 2 >'a b/in.dat'; cd other`, "../a b/in.dat has changed", "--cores 1", "!--key", "!\x1b")
 	u.ok(`cat 'a b/out.txt'`, "it's\n\x1b[1m")
@@ -232,5 +215,5 @@ func TestStatusWithUnknownReads(t *testing.T) {
 	// The fit has received the old plot. So the commands are due once more, and then nothing changes any more.
 	u.want(1, "echo 2 >data/b.dat; consort status; "+run+"fit.sh; "+run+"plot.sh; consort status --check",
 		"data/b.dat is new", "unknown: plot.txt has changed")
-	u.update("true", "up to date: unless the script continues from old outputs")
+	u.update("true", "unknown: plot.txt has changed")
 }

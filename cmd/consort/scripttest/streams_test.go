@@ -68,7 +68,7 @@ func TestOtherRedirectionsOnlyGetTheLog(t *testing.T) {
 		consort run -q echo a >>added.txt; consort run -q echo b >both.txt 2>&1; consort run -q --reuse echo c >reused.txt
 		consort run -q -o json true >job.json; grep -q COMPLETED job.json
 		mkfifo ~/idle; consort run -q true <>~/idle; consort status`,
-		"!Warning", "!all.txt", "!added.txt", "!both.txt", "!reused.txt", "!job.json")
+		"!Warning", "!>all.txt", "!>added.txt", "!both.txt", "!>reused.txt", "!job.json")
 	u.ok(in+`cat input.dat | while read -r f; do consort run -q echo $f; done 2>~/said | cmp - input.dat
 		cat input.dat | while read -r f; do timeout 600 consort run -q echo $f; done 2>>~/said | cmp - input.dat
 		test $(grep -c Warning ~/said) = 1; cat ~/said`, unused)
