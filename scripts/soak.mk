@@ -48,6 +48,7 @@ soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader
 soak-model:
 	$(SOAK) -v=false -run TestModel ./coordinator/state -rapid.checks=300 $(ARGS)
 	$(SOAK) -v=false -run TestNoContentIsLost ./cmd/consort/cli/receive -seed $(SEED) -histories 3000 $(ARGS)
+	$(SOAK) -v=false ./cmd/consort/cli/status -histories 1000 $(ARGS)
 soak-kills:
 	$(SOAK) -v=false -count 3 -run '$(WORLD_KILLS)|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator \
 		-soak $(ARGS)

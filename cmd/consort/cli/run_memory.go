@@ -44,6 +44,15 @@ func (m memory) read(subject string) string {
 	return string(text)
 }
 
+// readDated also returns when the note was last written.
+func (m memory) readDated(subject string) (string, time.Time) {
+	info, err := os.Stat(m.file(subject))
+	if err != nil {
+		return "", time.Time{}
+	}
+	return m.read(subject), info.ModTime()
+}
+
 func (m memory) write(subject, text string) {
 	notes, _ := os.ReadDir(m.dir)
 	for _, note := range notes {

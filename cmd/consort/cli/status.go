@@ -83,7 +83,11 @@ func (a *App) showStatus(ctx context.Context, check bool, edits statusEdits) err
 	hashes := hashindex.Open(a.stateDir(), top)
 	defer hashes.Save()
 	disk := history.NewDisk(hashes)
-	open := func() *status.Project { return status.New(ctx, record, disk, top, here) }
+	open := func() *status.Project {
+		p := status.New(ctx, record, disk, top, here)
+		p.SavedTable = a.savedTables().readDated
+		return p
+	}
 	if err := forgetSteps(record, open, edits.forget); err != nil {
 		return err
 	}
@@ -176,7 +180,7 @@ func dismissDoubts(ctx context.Context, record *history.Record, open func() *sta
 	for _, name := range edits.ignore {
 		found := project.Ignore(realPath(name))
 		if name == "" || len(found) == 0 {
-			return fmt.Errorf("--ignore %s: consort status has no doubt about this path", name)
+			return fmt.Errorf("--ignore %s: consort status has no doubt there that can be ignored for good", name)
 		}
 		all.AddAll(found)
 	}

@@ -103,3 +103,14 @@ func TestReadOfFortranModuleIsRecorded(t *testing.T) {
 	u.ok(enter("module")+`printf 'module m\ninteger :: k=1\nend module\n' >m.f90; printf 'use m\nprint *, k\nend\n' >p.f90
 		`+build+build+"consort prov show p; consort status --check", "m.mod")
 }
+
+func TestSavedTableHasTheStateOfItsSweep(t *testing.T) {
+	u := atDev(t)
+	in := enter("saved")
+	const sweep = "consort run -q --name saved --replace --each a=1,2 f.sh {a}; "
+	const plot = "consort sweep table saved >t.csv; consort run -q cp t.csv fig; consort status --check"
+	u.ok(in + `echo 1 >k.par; echo 'echo "{\"v\": $(cat k.par)}" >values.json' >f.sh; ` + sweep + plot)
+	u.want(1, in+"echo 2 >k.par; consort status --check", "t.csv has data from before k.par changed")
+	u.want(1, in+sweep+"consort status --check", "the sweep saved has run again", "use them again: t.csv.")
+	u.ok(in + plot)
+}

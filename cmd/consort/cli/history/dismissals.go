@@ -3,10 +3,12 @@ package history
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 )
 
 // Dismissals are the user's word on the doubts of "consort status". Each path has a list of tags: a Doubt that is ignored
-// for good, or the id of a single doubt that was accepted.
+// for good, the id of a single doubt that was accepted, or the time of such an acceptance.
 type Dismissals map[string][]string
 
 // Doubt is a kind of doubt about a path. The texts are stored.
@@ -15,10 +17,10 @@ type Doubt string
 // The kinds that --ignore can dismiss.
 const (
 	Changed Doubt = "changed"
-	Absent  Doubt = "missing"
+	Lost    Doubt = "lost"    // an input is missing
+	Absent  Doubt = "missing" // an output is missing, or the file of a row
 	NewData Doubt = "new"
-	Stale   Doubt = "stale" // the last run of a command has written the file, and is out of date
-	Kept    Doubt = "kept"  // the same for bytes from an earlier run
+	Kept    Doubt = "kept" // the file has bytes from an earlier run, which is out of date
 )
 
 // Lacked is the doubt about a file that the runs of the step's command do not get.
@@ -37,6 +39,22 @@ func (d Dismissals) Add(path, tag string) bool {
 func (d Dismissals) Has(path, tag string) bool {
 	_, isKnown := slices.BinarySearch(d[path], tag)
 	return isKnown
+}
+
+const timeTag = "at "
+
+// AddTime notes that an edit of a path is accepted now.
+func (d Dismissals) AddTime(path string, now time.Time) {
+	d.Add(path, fmt.Sprint(timeTag, now.UnixNano()))
+}
+
+// LastTime returns the last tag of AddTime before some time, or "".
+func (d Dismissals) LastTime(path string, before time.Time) string {
+	i, _ := slices.BinarySearch(d[path], fmt.Sprint(timeTag, before.UnixNano()))
+	if i == 0 || !strings.HasPrefix(d[path][i-1], timeTag) {
+		return ""
+	}
+	return d[path][i-1]
 }
 
 // AddAll reports whether any tag is new.

@@ -40,20 +40,25 @@ func (p *Project) warnOfStaleFiles(shell Shell) {
 		for _, path := range paths {
 			isNamed[path] = true
 		}
-		p.warnf("These files may be out of date, and a new run of %s may keep them or use them again: %s. Move them away "+
-			`first, or have the command rebuild them, as "make -B" does. If they are still right, run "%s". If their old `+
+		p.warnf("These files may be out of date, and a new run of %s may keep them or use them again: %s. Move them "+
+			`away or make them anew first, as with "make -B". If they are still right, run "%s". If their old `+
 			"content never matters, use --ignore instead.",
-			title(t.last()), p.some(paths), p.acceptCommand(shell, t, paths))
+			title(t.last()), p.some(paths), p.acceptCommand(shell, paths))
 	}
 }
 
-// acceptCommand names the job in place of many of its files.
-func (p *Project) acceptCommand(shell Shell, t *task, paths []string) string {
+// acceptCommand names a job in place of many of its files.
+func (p *Project) acceptCommand(shell Shell, paths []string) string {
 	const mostNamed = 3
-	isOwn := func(path string) bool { return p.byStep[p.fileAt(path).made.Step] == t }
-	words := p.allShown(paths)
-	if others := slices.DeleteFunc(slices.Clone(paths), isOwn); len(paths)-len(others) > mostNamed {
-		words = append(p.allShown(others), t.last().ID)
+	var words []string
+	for _, path := range paths {
+		word := p.shown(path)
+		if s := p.fileAt(path).made.Step; s != nil && len(paths) > mostNamed {
+			word = s.ID
+		}
+		if !slices.Contains(words, word) {
+			words = append(words, word)
+		}
 	}
 	return dismissCommand(shell, "--accept", words)
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"slices"
+	"time"
 
 	"consort/cmd/consort/cli/history"
 )
@@ -15,36 +16,50 @@ func (p *Project) judgeAll() {
 	}
 }
 
-// Accept returns the dismissals for all present doubts about the files at or below a path without links, or about the
-// outputs of a job or a sweep with that name. isKnown is false if no job has to do with any such file.
+// Accept returns the dismissals for the files at or below a path without links, or for the outputs of a job or a sweep
+// with that name. isKnown is false if no job has to do with any such file.
+//
+// Accepting a doubted output says that its present bytes are right. That clears the jobs that have read these bytes, and
+// not those that have read an older version. For any other file, it says that the difference is harmless.
 func (p *Project) Accept(name, path string) (found history.Dismissals, isKnown bool) {
 	p.judgeAll()
-	isOutput := map[string]bool{}
-	for _, t := range p.tasks {
-		if t.hasName(name) {
-			isKnown = true
-			for _, file := range t.files {
-				isOutput[file] = true
-			}
-		}
-	}
-	isMeant := func(file string) bool { return isOutput[file] || file != "" && history.IsWithin(file, path) }
-
-	found = history.Dismissals{}
-	for _, c := range p.causes {
-		if isMeant(c.path) {
-			found.Add(c.path, p.idOf(c))
-		}
-	}
-	for _, passed := range p.passages {
-		if !isMeant(passed.path) {
+	isOfJob := map[string]bool{}
+	for _, s := range p.steps {
+		if name == "" || s.ID != name && s.Sweep != name {
 			continue
 		}
-		for _, c := range passed.causes {
-			found.Add(passed.path, p.idOf(c))
+		isKnown = true
+		for file := range s.Outputs {
+			isOfJob[file] = isOfJob[file] || p.fileAt(file).made.Step == s
 		}
 	}
-	return found, isKnown || len(found) > 0 || p.hasToDoWith(isMeant)
+	isBelow := func(file string) bool { return file != "" && history.IsWithin(file, path) }
+
+	found = history.Dismissals{}
+	now := time.Now()
+	accept := func(file string, c *cause) {
+		found.Add(file, p.idOf(c))
+		if c.isChange() {
+			found.AddTime(c.path, now)
+		}
+	}
+	isDoubted := map[string]bool{}
+	for _, passed := range p.passages {
+		if !passed.isOpen || !isOfJob[passed.path] && !isBelow(passed.path) {
+			continue
+		}
+		f := p.fileAt(passed.path)
+		isDoubted[passed.path] = !f.isEdited && (f.made.Step != nil || f.printers != nil)
+		for _, c := range passed.causes {
+			accept(passed.path, c)
+		}
+	}
+	for _, c := range p.causes {
+		if isBelow(c.path) && !isDoubted[c.path] && !isOfJob[c.path] && !p.isDismissed(c) {
+			accept(c.path, c)
+		}
+	}
+	return found, isKnown || len(found) > 0 || p.hasToDoWith(isBelow)
 }
 
 // hasToDoWith reports whether a job of the project has read or written a file that passes a test.
@@ -62,36 +77,50 @@ func (p *Project) hasToDoWith(isMeant func(path string) bool) bool {
 	return slices.ContainsFunc(p.tables(), isMeant)
 }
 
-// Ignore returns the dismissals for the kinds of doubt that a path without links has now. A directory stands for its new
-// and missing files, or else for the files that it has from earlier runs. So it never hides an edit as a side effect.
+// Ignore returns the dismissals for one kind of doubt about the files at or below a path without links: the first of
+// these that the path has. So a harmless meaning never brings a stronger one along.
+//
+//  1. files are new, outputs are deleted, or a job did not get them
+//  2. files have bytes from earlier runs
+//  3. the user's own file, which must be named itself, has changed or is missing
 func (p *Project) Ignore(path string) history.Dismissals {
 	p.judgeAll()
-	found := history.Dismissals{}
+	f := p.fileAt(path)
+	absences := history.Dismissals{}
+	edits := history.Dismissals{}
+	hasOpenAbsence := false
 	for _, c := range p.causes {
-		isDismissible := c.kind != retracted && c.path != ""
-		isMeant := c.path == path || c.kind != history.Changed && history.IsWithin(c.path, path)
-		if isDismissible && isMeant {
-			found.Add(c.path, string(c.kind))
+		switch {
+		case c.path == "" || c.kind == retracted || !history.IsWithin(c.path, path):
+		case c.kind != history.Changed && c.kind != history.Lost:
+			absences.Add(c.path, string(c.kind))
+			hasOpenAbsence = hasOpenAbsence || !p.isDismissed(c)
+		case c.path == path && f.made.Step == nil:
+			edits.Add(path, string(c.kind))
 		}
 	}
-	if len(found) > 0 {
-		return found
+	if f.isMissing && f.made.Step != nil {
+		absences.Add(path, string(history.Absent))
+		return absences
 	}
 
+	old := history.Dismissals{}
 	for _, passed := range p.passages {
-		if passed.kind == history.Kept && history.IsWithin(passed.path, path) {
-			found.Add(passed.path, string(history.Kept))
+		if passed.isOld && history.IsWithin(passed.path, path) {
+			old.Add(passed.path, string(history.Kept))
 		}
 	}
-	if len(found) > 0 {
-		return found
+	isOneFile := len(old[path])+len(edits) > 0
+	switch {
+	case hasOpenAbsence, len(absences) > 0 && !isOneFile:
+		return absences
+	case len(old) == 0 && (f.made.Step != nil || f.printers != nil): // a cache can be ignored before the first edit
+		old.Add(path, string(history.Kept))
+		return old
+	case len(old) > 0:
+		return old
 	}
-	if slices.ContainsFunc(p.passages, func(passed passage) bool { return passed.path == path }) {
-		found.Add(path, string(history.Stale))
-	} else if f := p.fileAt(path); f.made.Step != nil || f.printers != nil {
-		found.Add(path, string(history.Kept))
-	}
-	return found
+	return edits
 }
 
 // Steps returns all runs of the commands that have a job, a sweep's name, or files at or below a path without links.

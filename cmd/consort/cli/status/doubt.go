@@ -43,6 +43,11 @@ type verdict struct {
 // bySeverity decides which of several reasons is shown.
 var bySeverity = []State{"", Unknown, MaybeOutdated, Outdated, Failed}
 
+// isChange reports whether a file has been edited or deleted.
+func (c *cause) isChange() bool {
+	return c.kind == history.Changed || c.kind == history.Lost || c.kind == history.Absent
+}
+
 func (v verdict) isClean() bool { return v.causes == nil }
 
 // with returns the worse of two verdicts, with the causes of both.
@@ -87,7 +92,7 @@ func (p *Project) doubt(state State, found cause) verdict {
 		c.number = len(p.causes)
 		p.causes[c.causeKey] = c
 	}
-	if p.isIgnored(c.path, c.kind) || p.isAccepted(c.path, c) {
+	if p.isDismissed(c) {
 		return verdict{}
 	}
 	return verdict{state: state, reason: c.text, root: c, causes: []*cause{c}}
@@ -99,29 +104,39 @@ func (p *Project) doubtFile(state State, key causeKey, predicate string) verdict
 }
 
 func (p *Project) doubtJob(state State, s *history.Step, text string) verdict {
-	return p.doubt(state, cause{causeKey: causeKey{kind: ofJob, was: s.ID + s.Version + text}, text: text})
+	return p.doubt(state, cause{causeKey: causeKey{kind: ofJob, was: fmt.Sprint(s.ID, s.Started.UnixNano(), text)}, text: text})
 }
 
 // passage is a verdict that a file has got from a job.
 type passage struct {
-	path string
-	kind history.Doubt // Stale or Kept
+	path   string
+	isOld  bool // the job is not the last run of its command, or other jobs have written to the file since
+	isOpen bool // the user has not dismissed it
 	verdict
 }
 
 // pass returns the verdict, or a clean one if the user has dismissed all of it for that file.
-func (p *Project) pass(path string, kind history.Doubt, v verdict) verdict {
+func (p *Project) pass(path string, isOld bool, v verdict) verdict {
 	if v.isClean() {
 		return v
 	}
-	p.passages = append(p.passages, passage{path, kind, v})
-
-	isIgnored := p.isIgnored(path, kind) || p.isIgnored(path, history.Stale)
+	isIgnored := isOld && p.isIgnored(path, history.Kept)
 	isOpen := func(c *cause) bool { return c.kind == retracted || !isIgnored && !p.isAccepted(path, c) }
-	if slices.ContainsFunc(v.causes, isOpen) {
-		return v
+	i := slices.IndexFunc(v.causes, isOpen)
+	p.passages = append(p.passages, passage{path, isOld, i >= 0, v})
+
+	if i < 0 {
+		return verdict{}
 	}
-	return verdict{}
+	if !isOpen(v.root) {
+		v.root = v.causes[i]
+		v.reason = v.root.text
+	}
+	return v
+}
+
+func (p *Project) isDismissed(c *cause) bool {
+	return p.isIgnored(c.path, c.kind) || p.isAccepted(c.path, c)
 }
 
 func (p *Project) isIgnored(path string, kind history.Doubt) bool {

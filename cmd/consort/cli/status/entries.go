@@ -9,8 +9,7 @@ import (
 	"consort/cmd/consort/cli/history"
 )
 
-// This file makes the lines of the table, and notes in each task what they ask for.
-
+// entries makes the lines of the table, and adds the unsettled ones to task.doubted for the plan.
 func (p *Project) entries() []Entry {
 	isRead := p.intermediates()
 	entries := []Entry{}
@@ -121,7 +120,7 @@ func (p *Project) groupOf(path string, v verdict) group {
 	case v.isClean():
 		g.state = UpToDate
 	case v.root.path != path || v.reason != v.root.text:
-	case v.root.kind == history.Absent:
+	case v.root.kind == history.Absent || v.root.kind == history.Lost:
 		g.reason = areMissing
 	case v.root.kind == retracted:
 		g.reason = areRetracted

@@ -103,8 +103,8 @@ func (p *Project) hasContinued(path, sha256 string, s *history.Step) bool {
 	return isContinued && !earliest.Before(s.First)
 }
 
-// earlierContents follows a file back through the jobs that have rewritten it. For each content, it returns the first
-// run of the oldest command that has come since, and that only may have read the file.
+// earlierContents follows a file back through the jobs that have rewritten it, and returns each content that it had. Some
+// of the jobs since then may have overwritten the file instead. The time is the oldest Step.First among these jobs.
 func (p *Project) earlierContents(f *file, path string) map[string]time.Time {
 	contents := map[string]time.Time{}
 	if f.isEdited && !p.hasContent(path, f.made.Accepted) && !p.hasOnlyPrints(f, path) {
@@ -158,9 +158,6 @@ func (j *judge) file(path string) verdict {
 
 // received returns the verdict of the bytes that a job has got at a path, where other bytes may be now.
 func (j *judge) received(s *history.Step, in input, origin history.Product) verdict {
-	if now := j.fileAt(origin.Path).made; !in.isRewritten && j.asBuilt != nil && now.SHA256 == in.SHA256 {
-		origin = now // a newer run has confirmed the original of a copy
-	}
 	if origin.Step != nil && origin.Step.IsForgotten {
 		origin = history.Product{}
 	}
@@ -171,13 +168,54 @@ func (j *judge) received(s *history.Step, in input, origin history.Product) verd
 	printers := slices.DeleteFunc(j.printers.Until(in.path, s.Started), isEarlier)
 	v := j.written(in.path, origin, true).with(j.printed(in.path, printers))
 	if in.isRewritten && origin.Step != nil && origin.SHA256 != in.SHA256 && origin.Accepted.SHA256 != in.SHA256 && printers == nil {
-		v = v.with(j.pass(in.path, history.Kept, j.editedBefore(s, in.path, origin)))
+		v = v.with(j.pass(in.path, true, j.editedBefore(s, in.path, origin)))
 	}
 	return v
 }
 
+// copied returns the verdict of an input that no job has delivered to its path. The user may have copied an output there,
+// or have saved the table of a sweep.
+func (j *judge) copied(s *history.Step, in input) verdict {
+	origins := []history.Product{j.record.Origin(s, in.path, in.Input)}
+	if in.Job == "" { // provenance names no job if several have written these bytes
+		origins = j.record.Makers(s.Project, in.path, in.Content)
+	}
+
+	all := []verdict{j.savedTable(in)}
+	for _, origin := range origins {
+		if origin.Step == nil || origin.Step == s || origin.Step.IsForgotten || origin.Delivered > s.Started.UnixNano() {
+			continue
+		}
+		if now := j.fileAt(origin.Path).made; j.asBuilt != nil && now.SHA256 == in.SHA256 {
+			origin = now // a newer run has confirmed the original
+		}
+		all = append(all, j.written(in.path, origin, true))
+	}
+	return worstOf(all)
+}
+
+func (j *judge) savedTable(in input) verdict {
+	if j.SavedTable == nil || !in.IsData {
+		return verdict{}
+	}
+	name, saved := j.SavedTable(in.SHA256)
+	if name == "" {
+		return verdict{}
+	}
+	for _, s := range slices.Backward(j.steps) {
+		switch {
+		case s.Kind != history.Run || s.Sweep != name || !history.IsWithin(s.Dir, j.top):
+		case s.Started.After(saved):
+			return j.pass(in.path, true, j.doubtJob(Outdated, s, "the sweep "+name+" has run again"))
+		default:
+			return j.pass(in.path, true, j.job(s).verdict)
+		}
+	}
+	return verdict{}
+}
+
 // written returns the verdict that a file gets from a delivery, which can be zero.
-func (j *judge) written(path string, made history.Product, isKept bool) verdict {
+func (j *judge) written(path string, made history.Product, isOld bool) verdict {
 	if made.Step == nil {
 		return verdict{}
 	}
@@ -185,10 +223,7 @@ func (j *judge) written(path string, made history.Product, isKept bool) verdict 
 	if !made.Step.IsDelivered {
 		v = v.with(j.doubtJob(Unknown, made.Step, "the download was interrupted"))
 	}
-	if isKept {
-		return j.pass(path, history.Kept, v)
-	}
-	return j.pass(path, history.Stale, v)
+	return j.pass(path, isOld, v)
 }
 
 func (j *judge) printed(path string, printers []*history.Step) verdict {
@@ -196,7 +231,7 @@ func (j *judge) printed(path string, printers []*history.Step) verdict {
 	for _, s := range printers {
 		all = append(all, j.job(s).verdict)
 	}
-	return j.pass(path, history.Kept, worstOf(all))
+	return j.pass(path, true, worstOf(all))
 }
 
 // isUsersFile reports whether a file is the user's to edit: a download, or an input that jobs have only rewritten.
@@ -233,16 +268,14 @@ func (p *Project) editedBefore(s *history.Step, path string, made history.Produc
 
 // inputAt returns the input of a job at a path without links.
 func (p *Project) inputAt(s *history.Step, path string) (input, bool) {
-	files := p.record.LoadInputs(s).Files
-	if f, isInput := files[path]; isInput {
-		return input{Input: f}, f.Access != script.NotRead
-	}
-	for typed, f := range files {
-		if p.withoutLinks(typed) == path {
-			return input{Input: f}, f.Access != script.NotRead
+	if p.inputs[s] == nil {
+		p.inputs[s] = map[string]string{}
+		for typed := range p.record.LoadInputs(s).Files {
+			p.inputs[s][p.withoutLinks(typed)] = typed
 		}
 	}
-	return input{}, false
+	f := p.record.LoadInputs(s).Files[p.inputs[s][path]]
+	return input{Input: f}, f.Access != script.NotRead
 }
 
 // isKept reports whether the last run of a command has succeeded, and has left alone this file of an earlier run.

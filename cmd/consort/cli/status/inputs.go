@@ -166,6 +166,7 @@ func (p *Project) changeOf(s *history.Step, in input) verdict {
 	isNotebook := in.Code != "" && in.typed == s.Main && !in.isRewritten
 	left, isTouched := s.Outputs[in.path]
 	f := p.fileAt(in.path)
+	was := in.SHA256 + p.dismissals.LastTime(in.path, s.Started) // --accept is not for the jobs that come after it
 
 	var isSame bool
 	switch {
@@ -173,7 +174,10 @@ func (p *Project) changeOf(s *history.Step, in input) verdict {
 		if isTouched && !in.isRewritten { // the job has removed it
 			return verdict{}
 		}
-		return p.doubtFile(in.doubt, causeKey{history.Absent, in.path, in.SHA256}, "is missing")
+		if in.IsOfRow {
+			return p.doubtFile(in.doubt, causeKey{history.Absent, in.path, was}, "is missing")
+		}
+		return p.doubtFile(in.doubt, causeKey{history.Lost, in.path, was}, "is missing")
 	case in.isRewritten:
 		isSame = p.hasContent(in.path, left.Content) || p.hasContinued(in.path, left.SHA256, s)
 	case isNotebook && !f.isMissing:
@@ -186,30 +190,39 @@ func (p *Project) changeOf(s *history.Step, in input) verdict {
 		return verdict{}
 	}
 
-	key := causeKey{history.Changed, in.path, in.SHA256}
+	key := causeKey{history.Changed, in.path, was}
 	return p.doubt(in.doubt, cause{causeKey: key, text: p.shown(in.typed) + " has changed", isCode: isNotebook})
 }
 
-// passedOn returns the doubts that a job has got with the bytes of an input.
-func (j *judge) passedOn(s *history.Step, in input) verdict {
+// inherited returns the verdict of the bytes of an input.
+func (j *judge) inherited(s *history.Step, in input) verdict {
 	isBlind := in.doubt == Unknown
-	f := j.fileAt(in.path)
-	var v verdict
-	isOfLastRun := false
+	writer := j.fileAt(in.path).made.Step
 	switch {
 	case isBlind && j.asBuilt == nil: // a job that gets all files is in a cycle with every later step
+		return verdict{}
+	case in.isRewritten && j.record.Writes(in.path)[0].Step == s:
+		return j.received(s, in, history.Product{}).with(j.copied(s, in))
 	case in.isRewritten:
-		v = j.received(s, in, j.originOf(s, in))
-	case j.asBuilt == nil, f.made.Step == nil && in.Job != "": // the second is the user's copy of an output
-		v = j.received(s, in, j.record.Origin(s, in.path, in.Input))
-	case isBlind && j.isSameCommand(f.made.Step, s):
-	default:
-		v = j.file(in.path)
-		isOfLastRun = f.printers == nil && !f.isRemoved && j.isLastRun(f.made.Step)
+		return j.received(s, in, j.originOf(s, in))
+	case writer == nil:
+		return j.file(in.path).with(j.copied(s, in))
+	case j.asBuilt == nil:
+		return j.received(s, in, j.record.Origin(s, in.path, in.Input))
+	case isBlind && j.isSameCommand(writer, s): // its own old output
+		return verdict{}
 	}
+	return j.file(in.path)
+}
+
+// passedOn is inherited, with the state and the reason that the job gets from that input.
+func (j *judge) passedOn(s *history.Step, in input) verdict {
+	v := j.inherited(s, in)
 	if v.isClean() {
 		return v
 	}
+	f := j.fileAt(in.path)
+	isOfLastRun := !in.isRewritten && f.printers == nil && !f.isRemoved && j.isLastRun(f.made.Step)
 
 	name := j.shown(in.typed)
 	switch {

@@ -17,6 +17,7 @@ import (
 type newData struct {
 	listed   map[string]map[string][]string // history.Families, by directory
 	appeared map[string][]string            // see appearedSince
+	deleted  map[string][]string            // outputs, by family
 }
 
 // newDataOf returns the doubts about files that a job might have read if it had got them.
@@ -45,12 +46,58 @@ func (p *Project) newDataOf(s *history.Step) (doubts []verdict) {
 				doubts = append(doubts, p.doubtFile(MaybeOutdated, causeKey{kind: history.NewData, path: p.withoutLinks(path)}, "is new"))
 			}
 		}
+		for _, path := range p.deletedBefore(s, family, searched[family]) {
+			doubts = append(doubts, p.doubtFile(MaybeOutdated, causeKey{history.Absent, path, unreceived}, "was deleted before the job ran"))
+		}
 	}
 	return doubts
 }
 
-// newRow is the causeKey.was of a file that a pattern of --each matches.
-const newRow = "row"
+// Values of causeKey.was.
+const (
+	newRow     = "row"        // a pattern of --each matches the file
+	unreceived = "unreceived" // see deletedBefore
+)
+
+// sources has the tasks that have made a job's data of one family, by their programs.
+type sources map[string][]*task
+
+// programOf returns the script of a command, or else its first word.
+func programOf(s *history.Step) string {
+	if s.Main == "" && len(s.Words) > 0 {
+		return s.Words[0]
+	}
+	return s.Main
+}
+
+// deletedBefore returns the outputs of a job's sources that belong to a family, and were already deleted at its start.
+// Such a file still counts, because an update would make it again.
+func (p *Project) deletedBefore(s *history.Step, family string, from sources) (paths []string) {
+	if len(from) == 0 {
+		return nil
+	}
+	if p.newData.deleted == nil {
+		p.newData.deleted = map[string][]string{}
+		for _, t := range p.tasks {
+			for _, path := range slices.DeleteFunc(slices.Clone(t.files), exists) {
+				p.newData.deleted[history.Family(path)] = append(p.newData.deleted[history.Family(path)], path)
+			}
+		}
+	}
+	deleted := p.newData.deleted[history.Family(filepath.Join(p.withoutLinks(filepath.Dir(family)), filepath.Base(family)))]
+	if deleted == nil {
+		return nil
+	}
+
+	present := p.record.Expand(p.record.LoadInputs(s).Present[family])
+	for _, path := range deleted {
+		_, wasPresent := slices.BinarySearch(present, filepath.Base(path))
+		if !wasPresent && from[programOf(p.fileAt(path).made.Step)] != nil && !p.isOfLaterStep(path, s, from) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
 
 // matchesOfEach returns the files and folders that the values of --each stand for now.
 func matchesOfEach(s *history.Step) map[string]bool {
@@ -90,9 +137,8 @@ func (p *Project) newRows(s *history.Step, matches map[string]bool) (paths []str
 	return paths
 }
 
-// searchedFamilies returns the families of the data that a job has read although its command does not name them. Each
-// has the scripts that have made those data.
-func (p *Project) searchedFamilies(s *history.Step, matches map[string]bool) map[string]map[string]bool {
+// searchedFamilies returns the families of the data that a job has read although its command does not name them.
+func (p *Project) searchedFamilies(s *history.Step, matches map[string]bool) map[string]sources {
 	inputs := p.record.LoadInputs(s)
 	named := s.Named()
 	isInRowFolder := func(path string) bool {
@@ -104,7 +150,7 @@ func (p *Project) searchedFamilies(s *history.Step, matches map[string]bool) map
 		return false
 	}
 
-	searched := map[string]map[string]bool{}
+	searched := map[string]sources{}
 	for path, in := range inputs.Files {
 		family := history.Family(path)
 		_, isListed := inputs.Present[family]
@@ -113,11 +159,11 @@ func (p *Project) searchedFamilies(s *history.Step, matches map[string]bool) map
 			continue
 		}
 		if searched[family] == nil {
-			searched[family] = map[string]bool{}
+			searched[family] = sources{}
 		}
 		for _, maker := range p.makersOf(path) {
-			if maker.Main != "" && maker.Main != s.Main {
-				searched[family][maker.Main] = true
+			if maker.Kind == history.Run && !p.isSameCommand(maker, s) {
+				searched[family][programOf(maker)] = append(searched[family][programOf(maker)], p.byStep[maker])
 			}
 		}
 	}
@@ -161,14 +207,17 @@ func (p *Project) makersOf(path string) []*history.Step {
 }
 
 // isOfLaterStep reports whether a job's own command or a later step has made a file. A later step uses the job's results,
-// or has first run after it. But the scripts that have made the job's data are earlier steps, whatever their arguments.
-func (p *Project) isOfLaterStep(path string, s *history.Step, dataScripts map[string]bool) bool {
+// or has first run after it. But a program that has made the job's data is an earlier step, whatever its arguments.
+func (p *Project) isOfLaterStep(path string, s *history.Step, from sources) bool {
 	isLater := func(maker *history.Step) bool {
 		if maker.Kind != history.Run {
 			return false
 		}
-		isNewer := maker.First.After(s.First) && !dataScripts[maker.Main]
-		return isNewer || p.byStep[maker].uses(p.byStep[s])
+		t := p.byStep[maker]
+		siblings := from[programOf(maker)]
+		isFellowReader := programOf(maker) == programOf(s) && !slices.Contains(siblings, t) && t.usesAny(siblings)
+		isNewer := maker.First.After(s.First) && (siblings == nil || isFellowReader)
+		return isNewer || t.uses(p.byStep[s])
 	}
 	return slices.ContainsFunc(p.makersOf(path), isLater)
 }

@@ -34,7 +34,9 @@ func (p *Project) plan() {
 		t.obstacle = p.obstacleOf(t)
 		t.mustForce = p.needsForce(t)
 		p.await(t)
+		p.needNewData(t)
 	}
+	p.tasks = inOrder(p.tasks)
 	for hasGrown := true; hasGrown; {
 		hasGrown = false
 		for _, t := range p.tasks {
@@ -45,8 +47,20 @@ func (p *Project) plan() {
 	}
 }
 
-// follow makes a task run after one that it needs, and makes that one restore the file between them. It reports whether
-// the plan has changed.
+// needNewData puts a task after the makers of the files that rule 3 has found.
+func (p *Project) needNewData(t *task) {
+	for _, c := range p.ownCauses(t) {
+		if c.kind != history.NewData && c.was != unreceived {
+			continue
+		}
+		if maker := p.byStep[p.fileAt(c.path).made.Step]; maker != nil && maker.isListed {
+			t.needs = append(t.needs, need{task: maker, path: c.path, isCertain: true})
+		}
+	}
+}
+
+// follow passes the plan along one need. Forwards, a task runs after the one that it needs, and shares its obstacle.
+// Backwards, that one runs to restore a deleted or rewritten file. It reports whether the plan has changed.
 func (p *Project) follow(t *task, n need) (hasChanged bool) {
 	// A reference to a pending run gets its results at the server.
 	isAwaited := n.awaited != nil && (n.reference == "" || t.done.Started.Before(n.awaited.Started))
@@ -138,6 +152,11 @@ func (p *Project) obstacleOf(t *task) string {
 		return ""
 	}
 
+	for _, path := range t.files {
+		if p.fileAt(path).printers != nil && exists(path) {
+			return "it would remove what other commands have printed to " + p.shown(path) + ". Move that file away first"
+		}
+	}
 	named := t.done.Named()
 	for _, c := range p.ownCauses(t) {
 		if obstacle := p.obstacleIn(t, c, named); obstacle != "" {
@@ -170,12 +189,33 @@ func (p *Project) obstacleIn(t *task, c *cause, named map[string]bool) string {
 		}
 	case c.kind == history.Absent && in.IsOfRow && made.Step == nil:
 		return "the sweep has a row for the missing file " + p.shown(c.path) + `. To keep that row, use --ignore for the file`
-	case c.kind == history.Absent && named[c.path] && made.Step == nil:
+	case c.kind == history.Lost && named[c.path] && made.Step == nil:
 		return "an argument names the missing file " + p.shown(c.path)
+	case c.kind == history.Changed && p.isOfOtherVariant(t, c.path, in):
+		return p.shown(c.path) + " now comes from " + title(made.Step) + ". To keep the earlier result, accept it; to " +
+			"update it, run " + title(p.record.Origin(t.done, c.path, in.Input).Step) + " first"
 	case c.kind == history.Changed && in.IsOfOtherRow:
 		return "the sweep's last command did not include the row for " + p.shown(c.path)
 	}
 	return ""
+}
+
+// isOfOtherVariant reports whether another command has overwritten an input of a task, for another command of the task's
+// program. That is a loop around a code with a fixed name for its output, and no correction.
+func (p *Project) isOfOtherVariant(t *task, path string, in input) bool {
+	writer := p.byStep[p.fileAt(path).made.Step]
+	origin := p.byStep[p.record.Origin(t.done, path, in.Input).Step]
+	if writer == nil || origin == nil || writer == origin || writer.uses(origin) || origin.uses(writer) {
+		return false
+	}
+	return slices.ContainsFunc(p.tasks, func(other *task) bool {
+		isVariant := other != t && other.done != nil && programOf(other.done) == programOf(t.done)
+		if !isVariant || other.rank < min(writer.rank, origin.rank) {
+			return false
+		}
+		its, isInput := p.inputAt(other.done, path)
+		return isInput && its.isCertain() && p.hasContent(path, its.Content)
+	})
 }
 
 // failuresLast moves the failed tasks, and those that need them, behind the others. So they hold up no other command.
@@ -197,7 +237,11 @@ func failuresLast(ordered []*task) []*task {
 func (p *Project) staleFilesOf(t *task) (paths []string) {
 	isStale := func(path string) bool { return exists(path) && !p.judge.file(path).isClean() }
 	for _, d := range t.doubted {
-		if d.path != "" && p.isKept(p.fileAt(d.path)) && isStale(d.path) {
+		wasUsed := func(s *history.Step) bool {
+			_, isInput := p.inputAt(s, d.path)
+			return isInput && !p.record.LoadInputs(s).IsBlind()
+		}
+		if d.path != "" && (p.isKept(p.fileAt(d.path)) || slices.ContainsFunc(t.steps, wasUsed)) && isStale(d.path) {
 			paths = append(paths, d.path)
 		}
 	}
@@ -208,7 +252,7 @@ func (p *Project) staleFilesOf(t *task) (paths []string) {
 	for _, in := range p.inputsOf(t.done) {
 		f := p.fileAt(in.path)
 		isUnread := in.doubt == Unknown && !in.IsUpdated && cmp.Or(p.originOf(t.done, in).Step, t.done) == t.done
-		isCopy := f.made.Step == nil && in.Job != "" && p.hasContent(in.path, in.Content)
+		isCopy := f.made.Step == nil && f.printers == nil && p.hasContent(in.path, in.Content)
 		switch {
 		case in.isRewritten && !isUnread && isStale(in.path):
 			paths = append(paths, in.path)
@@ -216,5 +260,6 @@ func (p *Project) staleFilesOf(t *task) (paths []string) {
 			paths = append(paths, in.path)
 		}
 	}
-	return paths
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }

@@ -55,6 +55,7 @@ var pipeline = []step{
 	}},
 	{line: "row.sh 1", work: func(j *job) { j.write("rows/1.csv", sum("1"+j.read("row.sh", "name.par"))) }},
 	{line: "row.sh 2", work: func(j *job) { j.write("rows/2.csv", "the same for all parameters "+j.read("row.sh")) }},
+	{line: "plot.sh row", work: func(j *job) { j.write("row.png", sum(j.read("plot.sh", "rows/2.csv"))) }},
 	{line: "total.sh", work: func(j *job) {
 		j.hasFailed = len(j.glob("rows/*.csv")) == 0
 		j.write("total.out", sum(j.read(j.glob("rows/*.csv")...)))
@@ -99,7 +100,7 @@ type study struct {
 }
 
 func newStudy(t *testing.T, seed int) *study {
-	s := &study{world: newWorld(t), random: rand.New(rand.NewPCG(uint64(seed), 19)), isOwn: map[string]bool{}, hasRun: map[string]bool{}}
+	s := &study{world: storedWorld(t), random: rand.New(rand.NewPCG(uint64(seed), 19)), isOwn: map[string]bool{}, hasRun: map[string]bool{}}
 	s.site = []site{withWatcher, withWatcher, withoutWatcher, blind}[seed%4]
 	s.events = []string{fmt.Sprintf("seed %d, a site %s", seed, s.site)}
 	for _, name := range ownFiles {
@@ -154,7 +155,9 @@ func (s *study) next() {
 		name := pick(s, append(outputs, "data/1.dat"))
 		s.events = append(s.events, "rm "+name)
 		s.remove(name)
-	case n < 14:
+	case n < 10:
+		s.acceptRightOutput()
+	case n < 15:
 		r, _ := s.report()
 		s.events = append(s.events, s.follow(r)...)
 	default:
@@ -162,8 +165,23 @@ func (s *study) next() {
 	}
 }
 
-// wrongResult runs each command once on only the user's files, and returns the name of a result that differs, or "".
-func (s *study) wrongResult() string {
+// acceptRightOutput gives the user's word where it is true, which must not clear any wrong result.
+func (s *study) acceptRightOutput() {
+	clean := s.cleanRun()
+	p := s.project()
+	for _, name := range slices.Sorted(maps.Keys(s.content)) {
+		path := s.path(name)
+		if !s.isOwn[name] && s.content[name] == clean.content[name] && !p.fileAt(path).isEdited && !p.judge.file(path).isClean() {
+			s.events = append(s.events, "accept "+name)
+			found, _ := s.project().Accept("", path)
+			s.dismiss(found)
+			return
+		}
+	}
+}
+
+// cleanRun runs each command once on only the user's files.
+func (s *study) cleanRun() *tree {
 	clean := newTree()
 	for name := range s.isOwn {
 		if s.has(name) {
@@ -175,7 +193,12 @@ func (s *study) wrongResult() string {
 			step.work(newJob(clean))
 		}
 	}
+	return clean
+}
 
+// wrongResult returns the name of a file that differs from that of a clean run, or "".
+func (s *study) wrongResult() string {
+	clean := s.cleanRun()
 	for _, name := range slices.Sorted(maps.Keys(s.content)) {
 		if s.content[name] != clean.content[name] {
 			return name

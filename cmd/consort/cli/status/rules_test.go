@@ -141,13 +141,13 @@ func TestFilesHaveTheStateOfTheirWriters(t *testing.T) {
 		{cache + "edit raw", "may keep them or use them again: cache. ", "f"},
 		{cache + "edit raw; rm cache", "[out] out of date: cache has data", "f"},
 		{build, "[a] up to date: \n[b] out of date: calib has changed", "make"},
-		{build, `as "make -B" does. If they are still right, run "consort status --accept b"`, "make"},
+		{build, `as with "make -B". If they are still right, run "consort status --accept b"`, "make"},
 		{"make <p >a; make", "[a] up to date", ""},
 		{"make <p >a; make; rm a", "a is missing", "make"},
 		{"sim <p >a; edit p; sim <p >b; rm a", "[b] up to date", ""},
 		{chain + "rm chain", "[fig] up to date", ""},
 		{chain + "rm chain; edit style", "[fig] out of date: style has changed", "fit; plot"},
-		{chain + "clean -chain; edit model", "[fig] out of date: needs chain", "fit; plot"},
+		{chain + "clean -chain; edit model", "chain has data from before model changed", "fit; plot"},
 		{chain + "clean -chain -fig; other >x", "[x] up to date", ""},
 		{chain + "rm fig", "[fig] out of date: fig is missing", "plot"},
 		{"a >x >y >z; rm x; rm y", "[x y] out of date: 2 outputs are missing\n[z] up to date", "a"},
@@ -221,6 +221,10 @@ func TestNewData(t *testing.T) {
 		{"a <in.txt >a.txt; b <in.txt >b.txt; c <a.txt >c.txt", "up to date", ""},
 		{"row.sh,1 >1.txt; sum.sh <1.txt >s; row.sh,2 >2.txt", "[s] may be out of date: 2.txt is new", "sum.sh"},
 		{"tool.sh,in >1.txt; fit.sh <1.txt >s; tool.sh,out <s >2.txt", "up to date", ""},
+		{"t.sh,1 >1.txt; t.sh,sum <1.txt >s; t.sh,2 >2.txt", "2.txt is new", "t.sh sum"},
+		{"make,1 >1.txt; sum.sh <1.txt >s; make,2 >2.txt", "2.txt is new", "sum.sh"},
+		{"sh,a >a.txt; sh,b <a.txt >b.txt; sh,c <a.txt >c.txt", "up to date", ""},
+		{"r.sh,1 >1.txt; r.sh,2 >2.txt; plot <2.txt >fig; rm 2.txt; sum <1.txt >s", "2.txt was deleted before", "r.sh 2; plot; sum"},
 		{"early >x; fit <1.txt >s; early >x >2.txt", "2.txt is new", "fit"},
 	})
 }
@@ -238,6 +242,14 @@ func TestTheUsersWord(t *testing.T) {
 		{chain + "edit fig; accept fig; edit style", "style has changed", "plot"},
 		{"a <p >x >y; edit p; accept x", "[x] up to date: \n[y] out of date", "a"},
 		{"a <p >x >y; edit p; accept j2", "[x y] up to date", ""},
+		{chain + "fit <model >chain; edit model; accept chain", "[chain] up to date: \n[fig] out of date: chain has changed", "plot"},
+		{chain + "fit <model >chain; accept chain", "[fig] up to date", ""},
+		{"m <p >a >prog; run <prog >out; edit p; m <p <a >prog; accept j2", "[out] out of date: prog has changed", "run"},
+		{"f <k >x; cp k 1; edit k; accept k; cp k 2; cp 1 k; g <k >y; cp 2 k; rm 1; rm 2", "[y] out of date: k has changed", "g"},
+		{"f <p <q >x; edit p; accept x; edit q", "[x] out of date: q has changed", "f"},
+		{chain + "rm chain; edit model; ignore chain; " + chain + "edit model", "[fig] out of date", "fit; plot"},
+		{"f <d/a.dat <d/b.dat >x; edit d/c.dat; rm d/b.dat; ignore d", "d/b.dat is missing", "f"},
+		{"f <k >t; f <k <t >t; p <t >fig; edit k; f <k <t >t; ignore t", "[t] up to date: \n[fig] out of date: t has changed", "p"},
 		{chain + "edit style; ignore style; edit style", "[fig] up to date", ""},
 		{chain + "rm fig; ignore fig", "[chain] up to date", ""},
 		{chain + "rm fig; ignore fig; plot <chain <style >fig; edit style", "style has changed", "plot"},
@@ -277,8 +289,22 @@ func TestCommands(t *testing.T) {
 		{"a <p >x >y; b >x; c <x >z; edit p", "[x] up to date", "a; b; c"},
 		{"a <p >x >log; b >y >log; edit p", "[log y] up to date", "a"},
 		{"f.sh <p >x; g <x >y; rm f.sh", "f.sh is missing", ""},
+		{"f.sh,a >tmp; p.sh,a <tmp >a; f.sh,b >tmp; p.sh,b <tmp >b", "to update it, run f.sh a first", ""},
 		{"f,p <p >x; rm p", "because an argument names the missing file p", ""},
 	})
+}
+
+func TestCopyWithSeveralOrigins(t *testing.T) {
+	w := newWorld(t)
+	w.edit("p")
+	for _, name := range []string{"x", "y"} {
+		w.commands["sim "+name] = func(j *job) { j.write(name, sum(j.read("p"))) }
+		w.run("sim " + name)
+	}
+	w.do("cp x best; plot <best >fig; edit p")
+	w.run("sim x")
+	w.run("sim y")
+	w.want("a copy of one of two equal outputs", "[fig] out of date: best has data from before p changed", "plot")
 }
 
 func TestPendingJob(t *testing.T) {

@@ -69,6 +69,9 @@ type Entry struct {
 
 // Project answers one question: call Report, Accept, Ignore or HasOldSource, after Ask if the server's facts matter.
 type Project struct {
+	// SavedTable returns the name of the sweep whose table has some SHA-256, and when it was last saved. It may be nil.
+	SavedTable func(sha256 string) (sweep string, saved time.Time)
+
 	record     *history.Record
 	top, here  string
 	dismissals history.Dismissals
@@ -88,8 +91,9 @@ type Project struct {
 	passages []passage           // likewise
 	warnings []string
 
-	resolved map[string]string // see withoutLinks
-	files    map[string]*file  // see fileAt
+	resolved map[string]string                   // see withoutLinks
+	files    map[string]*file                    // see fileAt
+	inputs   map[*history.Step]map[string]string // see inputAt
 	newData  newData
 }
 
@@ -100,7 +104,7 @@ func New(ctx context.Context, record *history.Record, disk *history.Disk, top, h
 		compare: func(path string, was history.Content) history.Change { return disk.Compare(ctx, path, was) },
 		content: func(path string) history.Content { return disk.Content(ctx, path) },
 		byStep:  map[*history.Step]*task{}, causes: map[causeKey]*cause{}, warnings: []string{},
-		resolved: map[string]string{}, files: map[string]*file{},
+		resolved: map[string]string{}, files: map[string]*file{}, inputs: map[*history.Step]map[string]string{},
 	}
 	p.dismissals.AddAll(record.ReleasedDismissals(top))
 	p.judge = newJudge(p, newJudge(p, nil))
@@ -124,13 +128,12 @@ func (p *Project) Report(shell Shell) *Report {
 // HasOldSource reports whether a result was made from a file that has changed since. The result is a path without links,
 // or else the id of a job or sweep.
 func (p *Project) HasOldSource(path, id string) bool {
-	isChange := func(c *cause) bool { return c.kind == history.Changed || c.kind == history.Absent }
 	if path != "" {
-		return slices.ContainsFunc(p.judge.file(path).causes, isChange)
+		return slices.ContainsFunc(p.judge.file(path).causes, (*cause).isChange)
 	}
 	for _, s := range slices.Backward(p.steps) {
 		if s.ID == id && s.Kind == history.Run {
-			return slices.ContainsFunc(p.judge.job(s).causes, isChange)
+			return slices.ContainsFunc(p.judge.job(s).causes, (*cause).isChange)
 		}
 	}
 	return false

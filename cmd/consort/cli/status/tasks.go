@@ -56,6 +56,8 @@ func (t *task) uses(other *task) bool {
 	return false
 }
 
+func (t *task) usesAny(others []*task) bool { return slices.ContainsFunc(others, t.uses) }
+
 func (p *Project) isSameCommand(a, b *history.Step) bool {
 	return a != nil && p.byStep[a] == p.byStep[b]
 }
@@ -100,7 +102,7 @@ func (p *Project) collectTasks() (tasks []*task) {
 // listedAmong returns the tasks that have something to show in the project, and those that they need.
 func (p *Project) listedAmong(tasks []*task) []*task {
 	for _, t := range tasks {
-		if p.belongs(t) {
+		if p.examine(t) {
 			p.list(t)
 		}
 	}
@@ -109,7 +111,8 @@ func (p *Project) listedAmong(tasks []*task) []*task {
 	return tasks
 }
 
-func (p *Project) belongs(t *task) bool {
+// examine fills the files, the pending runs and isUndone of a task in the project, and reports whether it has a line.
+func (p *Project) examine(t *task) bool {
 	isInside := func(path string) bool { return history.IsWithin(path, p.top) }
 	if !isInside(t.last().Dir) {
 		hasOutputInside := func(s *history.Step) bool { return slices.ContainsFunc(slices.Collect(maps.Keys(s.Outputs)), isInside) }

@@ -231,7 +231,7 @@ func (w *world) report() (r *Report, lines string) {
 func (w *world) follow(r *Report) (done []string) {
 	for _, warning := range r.Warnings {
 		_, names, _ := strings.Cut(warning, "use them again: ")
-		names, _, _ = strings.Cut(names, ". Move them away")
+		names, _, _ = strings.Cut(names, ". Move them")
 		for name := range strings.FieldsSeq(strings.ReplaceAll(names, ",", "")) {
 			if w.has(name) {
 				w.remove(name)
