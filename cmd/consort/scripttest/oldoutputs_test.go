@@ -111,6 +111,23 @@ func TestSavedTableHasTheStateOfItsSweep(t *testing.T) {
 	const plot = "consort sweep table saved >t.csv; consort run -q cp t.csv fig; consort status --check"
 	u.ok(in + `echo 1 >k.par; echo 'echo "{\"v\": $(cat k.par)}" >values.json' >f.sh; ` + sweep + plot)
 	u.want(1, in+"echo 2 >k.par; consort status --check", "t.csv has data from before k.par changed")
-	u.want(1, in+sweep+"consort status --check", "the sweep saved has run again", "use them again: t.csv.")
+	u.want(1, in+sweep+"consort status --check", "the sweep saved has newer rows", "use them again: t.csv.")
 	u.ok(in + plot)
+}
+
+func TestRowThatItsTableNoLongerHas(t *testing.T) {
+	u := atDev(t)
+	in := enter("typo")
+	const sweep = "consort run -q --name typo --replace --rows rows.csv m.sh {a}; consort status --check"
+	u.ok(in + `printf 'a\n1\n20\n' >rows.csv; echo 'echo $1 >o.out' >m.sh; ` + sweep)
+	u.ok(in + "echo 3 >>rows.csv; " + sweep)
+	u.want(1, in+"sed -i s/20/2/ rows.csv; "+sweep, "keeps rows that its table no longer has", "consort sweep rm typo")
+}
+
+func TestWithheldCodeIsADoubt(t *testing.T) {
+	u := atDev(t)
+	in := enter("withheld-code")
+	u.want(1, in+`echo K=2 >consts.py; echo 'echo K=3 >consts.py' >gen.sh; consort run -q cp gen.sh copy
+		consort run -q gen.sh || consort status --check`, "consts.py is not the job's version", "!To update")
+	u.ok(in+`$(consort status | grep -o 'consort run --attach [^"]*'); consort status --check; cat consts.py`, "K=3")
 }

@@ -74,6 +74,8 @@ type Step struct {
 	// OtherRows has the directories of the rows that a sweep keeps from earlier commands, and whether each row has
 	// completed with the current version.
 	OtherRows map[string]bool `json:"otherRows,omitempty"`
+	// HasDroppedRows means that the sweep has more rows than its table of --rows, which earlier commands have used too.
+	HasDroppedRows bool `json:"hasDroppedRows,omitempty"`
 
 	Rows       map[string]bool   `json:"rows,omitempty"`    // the delivered jobs of a sweep
 	Outputs    map[string]Output `json:"outputs,omitempty"` // by paths without symbolic links

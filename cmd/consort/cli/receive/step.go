@@ -83,6 +83,9 @@ func (o *Origin) SaveSweep(change *userapi.SweepChange, version string) error {
 		if earlier.ID != change.Sweep.ID || earlier.Key() != step.Key() {
 			continue
 		}
+		if tables := step.Values("rows"); tables != nil && slices.Equal(tables, earlier.Values("rows")) {
+			step.HasDroppedRows = !change.RowsFollow && change.Sweep.Counts.Rows > change.Jobs()+change.Kept
+		}
 		if change.Jobs() == 0 { // the results are not newer than before
 			step.Started = earlier.Started.Add(1)
 		}

@@ -21,46 +21,71 @@ func (p *Project) warn(shell Shell) {
 		}
 		isSaid[t.obstacle] = isSaid[t.obstacle] || t.mustRun
 	}
-	p.warnOfStaleFiles(shell)
+	p.warnOfReuse(shell)
 	p.warnOfPrints(shell)
 	p.warnOfOverwrites()
 }
 
-// warnOfStaleFiles has one line for each command that would use or keep outdated files.
-func (p *Project) warnOfStaleFiles(shell Shell) {
+// warnOfReuse has one line for each command that would use or keep outdated files, or update a file twice.
+func (p *Project) warnOfReuse(shell Shell) {
 	isNamed := map[string]bool{}
+	unnamed := func(paths []string) []string {
+		paths = slices.DeleteFunc(paths, func(path string) bool { return isNamed[path] })
+		for _, path := range paths {
+			isNamed[path] = true
+		}
+		return paths
+	}
+
 	for _, t := range p.tasks {
 		if !t.mustRun {
 			continue
 		}
-		paths := slices.DeleteFunc(p.staleFilesOf(t), func(path string) bool { return isNamed[path] })
-		if len(paths) == 0 {
-			continue
+		if paths := unnamed(p.staleFilesOf(t)); len(paths) > 0 {
+			p.warnf("These files may be out of date, and a new run of %s may keep them or use them again: %s. Move them "+
+				`away or make them anew first, as with "make -B". If they are still right, run "%s". If their old `+
+				"content never matters, use --ignore instead.",
+				title(t.last()), p.some(paths), p.acceptCommand(shell, paths))
 		}
-		for _, path := range paths {
-			isNamed[path] = true
+		if paths := unnamed(p.repeatedUpdatesOf(t)); len(paths) > 0 {
+			p.warnf("A new run of %s updates these files once more: %s. If that would be wrong, restore them first.",
+				title(t.last()), p.some(paths))
 		}
-		p.warnf("These files may be out of date, and a new run of %s may keep them or use them again: %s. Move them "+
-			`away or make them anew first, as with "make -B". If they are still right, run "%s". If their old `+
-			"content never matters, use --ignore instead.",
-			title(t.last()), p.some(paths), p.acceptCommand(shell, paths))
 	}
 }
 
-// acceptCommand names a job in place of many of its files.
+// acceptCommand names a job in place of many files, unless that would accept further files too.
 func (p *Project) acceptCommand(shell Shell, paths []string) string {
 	const mostNamed = 3
+	byWriter := map[*history.Step]int{}
+	for _, path := range paths {
+		byWriter[p.fileAt(path).made.Step]++
+	}
+	isWhole := map[*history.Step]bool{}
+	for s, n := range byWriter {
+		isWhole[s] = s != nil && n > mostNamed && n == p.countDoubted(s)
+	}
+
 	var words []string
 	for _, path := range paths {
-		word := p.shown(path)
-		if s := p.fileAt(path).made.Step; s != nil && len(paths) > mostNamed {
-			word = s.ID
-		}
-		if !slices.Contains(words, word) {
-			words = append(words, word)
+		if s := p.fileAt(path).made.Step; isWhole[s] {
+			words = append(words, s.ID)
+		} else {
+			words = append(words, p.shown(path))
 		}
 	}
-	return dismissCommand(shell, "--accept", words)
+	slices.Sort(words)
+	return dismissCommand(shell, "--accept", slices.Compact(words))
+}
+
+// countDoubted counts the doubted files that --accept with the id of a job or a sweep would clear.
+func (p *Project) countDoubted(s *history.Step) (n int) {
+	for _, d := range p.byStep[s].doubted {
+		if d.path != "" && p.fileAt(d.path).made.Step.ID == s.ID {
+			n++
+		}
+	}
+	return n
 }
 
 func dismissCommand(shell Shell, option string, words []string) string {
@@ -82,8 +107,8 @@ func (p *Project) warnOfPrints(shell Shell) {
 		isInput := func(s *history.Step) bool { _, found := p.inputAt(s, path); return found }
 		isRead := func(t *task) bool { return t.done != nil && isInput(t.done) }
 		if isTable && history.IsWithin(path, p.top) || slices.ContainsFunc(p.tasks, isRead) {
-			p.warnf("%s holds what outdated jobs have printed. Make that file again without their lines. If these lines are "+
-				"still right, run: %s", p.shown(path), dismissCommand(shell, "--accept", []string{p.shown(path)}))
+			p.warnf("%s holds what outdated jobs have printed, so no command updates it. Make it again without their lines. "+
+				"If these lines are still right, run: %s", p.shown(path), dismissCommand(shell, "--accept", []string{p.shown(path)}))
 		}
 	}
 }
@@ -169,7 +194,7 @@ func filesOrDirs(paths []string) []string {
 // mayBeUnwanted reports whether a command is due although none of its files is left, or although it has failed and the
 // user has turned to another one.
 func (p *Project) mayBeUnwanted(t *task) bool {
-	if t.doubted == nil || t.done == nil || t.done.AtSite != "" {
+	if t.doubted == nil || t.done == nil || t.done.AtSite != "" || t.isWithheld {
 		return false
 	}
 	isRead := func(reader *task) bool {

@@ -80,24 +80,31 @@ func (p *Project) hasToDoWith(isMeant func(path string) bool) bool {
 // Ignore returns the dismissals for one kind of doubt about the files at or below a path without links: the first of
 // these that the path has. So a harmless meaning never brings a stronger one along.
 //
-//  1. files are new, outputs are deleted, or a job did not get them
-//  2. files have bytes from earlier runs
-//  3. the user's own file, which must be named itself, has changed or is missing
+//  1. files are new
+//  2. outputs are deleted, or a job did not get some files
+//  3. files have bytes from earlier runs
+//  4. the user's own file, which must be named itself, has changed or is missing
 func (p *Project) Ignore(path string) history.Dismissals {
 	p.judgeAll()
 	f := p.fileAt(path)
 	absences := history.Dismissals{}
 	edits := history.Dismissals{}
+	newFiles := history.Dismissals{}
 	hasOpenAbsence := false
 	for _, c := range p.causes {
 		switch {
-		case c.path == "" || c.kind == retracted || !history.IsWithin(c.path, path):
+		case c.kind == ofJob || c.kind == retracted || !history.IsWithin(c.path, path):
+		case c.kind == history.NewData && !p.isDismissed(c):
+			newFiles.Add(c.path, string(c.kind))
 		case c.kind != history.Changed && c.kind != history.Lost:
 			absences.Add(c.path, string(c.kind))
 			hasOpenAbsence = hasOpenAbsence || !p.isDismissed(c)
 		case c.path == path && f.made.Step == nil:
 			edits.Add(path, string(c.kind))
 		}
+	}
+	if len(newFiles) > 0 {
+		return newFiles
 	}
 	if f.isMissing && f.made.Step != nil {
 		absences.Add(path, string(history.Absent))

@@ -130,9 +130,9 @@ func (p *Project) groupOf(path string, v verdict) group {
 	return g
 }
 
-// entriesWithoutFiles returns the line of a job whose outputs are at a site, or whose update of a file was undone.
+// entriesWithoutFiles returns the line of a job whose outputs are at a site, or whose version of a file is not here.
 func (p *Project) entriesWithoutFiles(t *task, hasLine bool) []Entry {
-	if t.done == nil || t.done.AtSite == "" && !t.isUndone {
+	if t.done == nil || t.done.AtSite == "" && !t.isUndone && !t.isWithheld {
 		return nil
 	}
 	v := p.judge.job(t.done).verdict

@@ -13,8 +13,9 @@ import (
 
 // file says where the present bytes of a path come from.
 type file struct {
-	made     history.Product // zero for the user's own file; of a missing file, the last delivery
-	printers []*history.Step // whose standard output it has got since
+	made      history.Product // zero for the user's own file; of a missing file, the last delivery
+	forgotten history.Product // takes the place of made after --forget
+	printers  []*history.Step // whose standard output it has got since
 
 	isMissing bool
 	isRemoved bool // by a job
@@ -37,6 +38,7 @@ func (p *Project) fileAt(path string) *file {
 
 	p.findDelivery(f, path)
 	if f.made.Step != nil && f.made.Step.IsForgotten {
+		f.forgotten = f.made
 		f.made = history.Product{}
 		f.isEdited = false
 	}
@@ -205,13 +207,22 @@ func (j *judge) savedTable(in input) verdict {
 	for _, s := range slices.Backward(j.steps) {
 		switch {
 		case s.Kind != history.Run || s.Sweep != name || !history.IsWithin(s.Dir, j.top):
-		case s.Started.After(saved):
-			return j.pass(in.path, true, j.doubtJob(Outdated, s, "the sweep "+name+" has run again"))
+		case lastChange(s).After(saved):
+			return j.pass(in.path, true, j.doubtJob(Outdated, s, "the sweep "+name+" has newer rows"))
 		default:
 			return j.pass(in.path, true, j.job(s).verdict)
 		}
 	}
 	return verdict{}
+}
+
+// lastChange returns when a step has started, or has last delivered a file.
+func lastChange(s *history.Step) time.Time {
+	last := s.Started.UnixNano()
+	for _, out := range s.Outputs {
+		last = max(last, out.Delivered)
+	}
+	return time.Unix(0, last)
 }
 
 // written returns the verdict that a file gets from a delivery, which can be zero.
@@ -234,12 +245,12 @@ func (j *judge) printed(path string, printers []*history.Step) verdict {
 	return j.pass(path, true, worstOf(all))
 }
 
-// isUsersFile reports whether a file is the user's to edit: a download, or an input that jobs have only rewritten.
-func (p *Project) isUsersFile(path string, made history.Product) bool {
-	for s := made.Step; s != nil && s.Kind == history.Run; {
+// creatorOf follows a delivery back through the jobs that have rewritten the file. It returns nil if the user has made it.
+func (p *Project) creatorOf(path string, made history.Product) *history.Step {
+	for s := made.Step; s != nil; {
 		in, isInput := p.inputAt(s, path)
 		if !isInput {
-			return false
+			return s
 		}
 		origin := p.record.Origin(s, path, in.Input)
 		if origin.Path != path || !origin.Step.Started.Before(s.Started) {
@@ -247,7 +258,13 @@ func (p *Project) isUsersFile(path string, made history.Product) bool {
 		}
 		s = origin.Step
 	}
-	return true
+	return nil
+}
+
+// isUsersFile reports whether a file is the user's to edit: a download, or an input that jobs have only rewritten.
+func (p *Project) isUsersFile(path string, made history.Product) bool {
+	creator := p.creatorOf(path, made)
+	return creator == nil || creator.Kind != history.Run
 }
 
 // edited returns the doubt about an output that the user has edited.

@@ -111,11 +111,31 @@ func (j *judge) judgeRun(s *history.Step, v *jobVerdict) {
 	if old := oldRows(s); old != nil {
 		v.addOwn(j.doubtJob(Outdated, s, "the sweep's last command did not include these outdated rows: "+j.some(old)))
 	}
+	if s.HasDroppedRows {
+		v.addOwn(j.doubtJob(Outdated, s, "the sweep keeps rows that its table no longer has"))
+	}
+	for _, path := range j.withheldFrom(s) {
+		command := "consort run --attach " + s.ID + " --fetch " + j.shown(path)
+		v.addOwn(j.doubtFile(Outdated, causeKey{ofJob, path, withheld}, `is not the job's version; get that with "`+command+`"`))
+	}
 	v.addOwn(j.problemOf(s))
 	for _, found := range j.newDataOf(s) {
 		v.addOwn(found)
 	}
 	v.parts = slices.Concat(v.own, inherited)
+}
+
+// withheld is the causeKey.was of the files of withheldFrom.
+const withheld = "withheld"
+
+// withheldFrom returns the code that is still here although the last run of a command has written another version.
+func (p *Project) withheldFrom(s *history.Step) (paths []string) {
+	for _, path := range slices.Sorted(maps.Keys(s.Produced.Outdated)) {
+		if p.isLastRun(s) && p.content(path).SHA256 == s.Produced.Outdated[path].SHA256 {
+			paths = append(paths, p.withoutLinks(path))
+		}
+	}
+	return paths
 }
 
 // oldRows returns the directories of the rows that a sweep keeps from an earlier version of its script.

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -197,13 +198,15 @@ func (p *Project) appearedSince(family string, present history.List) (paths []st
 	return paths
 }
 
-// makersOf returns the jobs that wrote the bytes of a file.
+// makersOf returns the jobs that have printed to a file, and the one that has created it.
 func (p *Project) makersOf(path string) []*history.Step {
-	f := p.fileAt(p.withoutLinks(path))
-	if f.made.Step == nil {
+	path = p.withoutLinks(path)
+	f := p.fileAt(path)
+	creator := p.creatorOf(path, cmp.Or(f.made, f.forgotten))
+	if creator == nil {
 		return f.printers
 	}
-	return append(slices.Clip(f.printers), f.made.Step)
+	return append(slices.Clip(f.printers), creator)
 }
 
 // isOfLaterStep reports whether a job's own command or a later step has made a file. A later step uses the job's results,

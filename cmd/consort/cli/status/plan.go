@@ -163,9 +163,9 @@ func (p *Project) obstacleOf(t *task) string {
 			return obstacle
 		}
 	}
-	if oldRows(t.done) != nil {
+	if oldRows(t.done) != nil || t.done.HasDroppedRows {
 		return `the sweep has rows that its last command did not include. Run it with all its values and --again, or ` +
-			`start anew after "consort sweep rm ` + s.Sweep + `"`
+			`start anew after "consort sweep rm ` + s.Sweep + `" and deleting its directory`
 	}
 	return ""
 }
@@ -182,6 +182,8 @@ func (p *Project) obstacleIn(t *task, c *cause, named map[string]bool) string {
 	in, _ := p.inputAt(t.done, c.path)
 	made := p.fileAt(c.path).made
 	switch {
+	case c.was == withheld:
+		return c.text
 	case c.kind == retracted:
 		isRenewable := c.was != "" && made.Step != nil && (made.Step.Kind == history.Run || made.Job != c.was)
 		if !isRenewable && p.hasContent(c.path, in.Content) {
@@ -262,4 +264,25 @@ func (p *Project) staleFilesOf(t *task) (paths []string) {
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths)
+}
+
+// repeatedUpdatesOf returns the files that a task has updated and would update again, because no other task restores them.
+func (p *Project) repeatedUpdatesOf(t *task) (paths []string) {
+	if t.done == nil || !t.willRun() {
+		return nil
+	}
+	isRestored := map[string]bool{}
+	for _, n := range t.needs {
+		isRestored[n.path] = isRestored[n.path] || n.isUsedUp
+	}
+	for _, in := range p.inputsOf(t.done) {
+		left := t.done.Outputs[in.path]
+		if !in.isRewritten || !in.isCertain() || isRestored[in.path] || left.SHA256 == in.SHA256 || !exists(in.path) {
+			continue
+		}
+		if p.hasContent(in.path, left.Content) || p.hasContinued(in.path, left.SHA256, t.done) {
+			paths = append(paths, in.path)
+		}
+	}
+	return paths
 }

@@ -225,6 +225,7 @@ func TestNewData(t *testing.T) {
 		{"make,1 >1.txt; sum.sh <1.txt >s; make,2 >2.txt", "2.txt is new", "sum.sh"},
 		{"sh,a >a.txt; sh,b <a.txt >b.txt; sh,c <a.txt >c.txt", "up to date", ""},
 		{"r.sh,1 >1.txt; r.sh,2 >2.txt; plot <2.txt >fig; rm 2.txt; sum <1.txt >s", "2.txt was deleted before", "r.sh 2; plot; sum"},
+		{fit + "edit data/b.dat; fix <data/b.dat >data/b.dat", "data/b.dat is new", "fit.sh"},
 		{"early >x; fit <1.txt >s; early >x >2.txt", "2.txt is new", "fit"},
 	})
 }
@@ -246,6 +247,7 @@ func TestTheUsersWord(t *testing.T) {
 		{chain + "fit <model >chain; accept chain", "[fig] up to date", ""},
 		{"m <p >a >prog; run <prog >out; edit p; m <p <a >prog; accept j2", "[out] out of date: prog has changed", "run"},
 		{"f <k >x; cp k 1; edit k; accept k; cp k 2; cp 1 k; g <k >y; cp 2 k; rm 1; rm 2", "[y] out of date: k has changed", "g"},
+		{"f <a.dat >x >y; edit b.dat; rm y; ignore .", "y is missing", "f"},
 		{"f <p <q >x; edit p; accept x; edit q", "[x] out of date: q has changed", "f"},
 		{chain + "rm chain; edit model; ignore chain; " + chain + "edit model", "[fig] out of date", "fit; plot"},
 		{"f <d/a.dat <d/b.dat >x; edit d/c.dat; rm d/b.dat; ignore d", "d/b.dat is missing", "f"},
@@ -290,6 +292,9 @@ func TestCommands(t *testing.T) {
 		{"a <p >x >log; b >y >log; edit p", "[log y] up to date", "a"},
 		{"f.sh <p >x; g <x >y; rm f.sh", "f.sh is missing", ""},
 		{"f.sh,a >tmp; p.sh,a <tmp >a; f.sh,b >tmp; p.sh,b <tmp >b", "to update it, run f.sh a first", ""},
+		{"bias <flux >flux >log; rm log", "A new run of bias updates these files once more: flux.", "bias"},
+		{"f <p +a +b +c +d >x; f <p +a +b +c +d >x; edit p", `"consort status --accept a --accept b --accept c --accept d"`, "f"},
+		{"m <p >a >b >c >d >x; edit p; m <p >x", `"consort status --accept j2"`, "m"},
 		{"f,p <p >x; rm p", "because an argument names the missing file p", ""},
 	})
 }
@@ -366,7 +371,7 @@ func TestStandardOutput(t *testing.T) {
 	w.do("edit p1")
 	w.want("an edit", "[fig.png] out of date: table.txt has data from before p1 changed\n[table.txt] out of date", "plot")
 	fill()
-	w.want("more lines", "Make that file again", "plot")
+	w.want("more lines", "Make it again", "plot")
 	w.do("rm table.txt")
 	fill()
 	w.want("the table was begun again", "[table.txt] up to date", "")

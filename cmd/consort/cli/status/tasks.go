@@ -14,10 +14,11 @@ type task struct {
 	done    *history.Step   // the last run whose files have arrived; may be nil
 	pending []*history.Step // not delivered, or failed without files
 
-	files    []string // whose present bytes come from its runs, also deleted ones
-	needs    []need
-	isListed bool
-	isUndone bool // it has updated a file that another job has written anew
+	files      []string // whose present bytes come from its runs, also deleted ones
+	needs      []need
+	isListed   bool
+	isUndone   bool // it has updated a file that another job has written anew
+	isWithheld bool // its version of a file was not delivered
 
 	due
 }
@@ -111,7 +112,7 @@ func (p *Project) listedAmong(tasks []*task) []*task {
 	return tasks
 }
 
-// examine fills the files, the pending runs and isUndone of a task in the project, and reports whether it has a line.
+// examine fills in a task of the project, and reports whether it has a line.
 func (p *Project) examine(t *task) bool {
 	isInside := func(path string) bool { return history.IsWithin(path, p.top) }
 	if !isInside(t.last().Dir) {
@@ -126,7 +127,8 @@ func (p *Project) examine(t *task) bool {
 		t.pending = append(t.pending, s)
 	}
 	t.isUndone = p.isUndone(t)
-	return files != nil || t.pending != nil || t.isUndone || t.done != nil && t.done.AtSite != ""
+	t.isWithheld = t.done != nil && p.withheldFrom(t.done) != nil
+	return files != nil || t.pending != nil || t.isUndone || t.isWithheld || t.done != nil && t.done.AtSite != ""
 }
 
 // filesOf sets and returns task.files. A deleted file that the command no longer writes is not among them.
