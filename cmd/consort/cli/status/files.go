@@ -22,6 +22,7 @@ type file struct {
 	isEdited  bool // after the delivery
 
 	continued map[string]time.Time // see hasContinued
+	makers    []*history.Step      // see makersOf
 }
 
 // isRemade reports whether a recorded command can make the file again, so that the user may delete it.

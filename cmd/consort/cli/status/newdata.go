@@ -202,11 +202,14 @@ func (p *Project) appearedSince(family string, present history.List) (paths []st
 func (p *Project) makersOf(path string) []*history.Step {
 	path = p.withoutLinks(path)
 	f := p.fileAt(path)
-	creator := p.creatorOf(path, cmp.Or(f.made, f.forgotten))
-	if creator == nil {
-		return f.printers
+	if f.makers != nil {
+		return f.makers
 	}
-	return append(slices.Clip(f.printers), creator)
+	f.makers = append([]*history.Step{}, f.printers...)
+	if creator := p.creatorOf(path, cmp.Or(f.made, f.forgotten)); creator != nil {
+		f.makers = append(f.makers, creator)
+	}
+	return f.makers
 }
 
 // isOfLaterStep reports whether a job's own command or a later step has made a file. A later step uses the job's results,
