@@ -233,7 +233,7 @@ func (p twoSteps) checkCopies() {
 	reader := u.runStep("wc best.txt")
 	u.ok("consort prov retract --yes --reason reused "+first+"/files", reader)
 	u.ok("consort prov verify "+reader, "best.txt has the content of a retracted file: reused")
-	u.want(1, "consort status --check", "best.txt is retracted")
+	u.want(1, "consort status --check", "best.txt", "2 outputs are retracted")
 
 	u.runStep("fit.sh")
 	u.ok("consort run -q true", "!retracted")
