@@ -81,7 +81,15 @@ func (s *slurmSite) testCompletes(t *testing.T) {
 
 // testUsage checks that the peak memory comes from the accounting. Only a job that runs for some time waits for that.
 func (s *slurmSite) testUsage(t *testing.T) {
-	job := s.run(t, "sleep 70\n"+agenttest.Hello, nil).check("COMPLETED", "", 1)
+	j := s.run(t, "sleep 35; echo >\"$1.half\"; sleep 35\n"+agenttest.Hello, nil)
+	j.waitStarted() // each wait has its own deadline, which the whole job would nearly use up
+	eventually(t, "half of the job", func() string {
+		if _, err := os.Stat(j.mark + ".half"); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+	job := j.check("COMPLETED", "", 1)
 	if u := job.Facts.Usage; u == nil || u.MaxRSSBytes == 0 {
 		t.Errorf("the peak memory is missing: %+v", u)
 	}
