@@ -21,36 +21,29 @@ func (p *Project) warn(shell Shell) {
 		}
 		isSaid[t.obstacle] = isSaid[t.obstacle] || t.mustRun
 	}
-	p.warnOfReuse(shell)
+	p.warnOfStaleFiles(shell)
 	p.warnOfPrints(shell)
 	p.warnOfOverwrites()
 }
 
-// warnOfReuse has one line for each command that would use or keep outdated files, or update a file twice.
-func (p *Project) warnOfReuse(shell Shell) {
+// warnOfStaleFiles has one line for each command that would use or keep outdated files.
+func (p *Project) warnOfStaleFiles(shell Shell) {
 	isNamed := map[string]bool{}
-	unnamed := func(paths []string) []string {
-		paths = slices.DeleteFunc(paths, func(path string) bool { return isNamed[path] })
-		for _, path := range paths {
-			isNamed[path] = true
-		}
-		return paths
-	}
-
 	for _, t := range p.tasks {
 		if !t.mustRun {
 			continue
 		}
-		if paths := unnamed(p.staleFilesOf(t)); len(paths) > 0 {
-			p.warnf("These files may be out of date, and a new run of %s may keep them or use them again: %s. Move them "+
-				`away or make them anew first, as with "make -B". If they are still right, run "%s". If their old `+
-				"content never matters, use --ignore instead.",
-				title(t.last()), p.some(paths), p.acceptCommand(shell, paths))
+		paths := slices.DeleteFunc(p.staleFilesOf(t), func(path string) bool { return isNamed[path] })
+		if len(paths) == 0 {
+			continue
 		}
-		if paths := unnamed(p.repeatedUpdatesOf(t)); len(paths) > 0 {
-			p.warnf("A new run of %s updates these files once more: %s. If that would be wrong, restore them first.",
-				title(t.last()), p.some(paths))
+		for _, path := range paths {
+			isNamed[path] = true
 		}
+		p.warnf("These files may be out of date, and a new run of %s may keep them or use them again: %s. Move them "+
+			`away or make them anew first, as with "make -B". If they are still right, run "%s". If their old `+
+			"content never matters, use --ignore instead.",
+			title(t.last()), p.some(paths), p.acceptCommand(shell, paths))
 	}
 }
 

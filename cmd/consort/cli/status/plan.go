@@ -148,7 +148,13 @@ func (p *Project) obstacleOf(t *task) string {
 		return p.shown(s.Main) + " is missing"
 	case slices.Contains(s.Options, history.Option{Name: "rows", Value: "-"}):
 		return "its rows came from standard input"
-	case t.done == nil || !t.mustRun:
+	case t.done == nil:
+		return ""
+	}
+	if paths := p.repeatedUpdatesOf(t); paths != nil {
+		return "it would update these files a second time: " + p.some(paths) + ". Restore them first, or run it yourself"
+	}
+	if !t.mustRun {
 		return ""
 	}
 
@@ -267,10 +273,8 @@ func (p *Project) staleFilesOf(t *task) (paths []string) {
 }
 
 // repeatedUpdatesOf returns the files that a task has updated and would update again, because no other task restores them.
+// Nothing would doubt the result. A stale file keeps its doubt instead, and has its own warning.
 func (p *Project) repeatedUpdatesOf(t *task) (paths []string) {
-	if t.done == nil || !t.willRun() {
-		return nil
-	}
 	isRestored := map[string]bool{}
 	for _, n := range t.needs {
 		isRestored[n.path] = isRestored[n.path] || n.isUsedUp
@@ -280,7 +284,8 @@ func (p *Project) repeatedUpdatesOf(t *task) (paths []string) {
 		if !in.isRewritten || !in.isCertain() || isRestored[in.path] || left.SHA256 == in.SHA256 || !exists(in.path) {
 			continue
 		}
-		if p.hasContent(in.path, left.Content) || p.hasContinued(in.path, left.SHA256, t.done) {
+		hasUpdate := p.hasContent(in.path, left.Content) || p.hasContinued(in.path, left.SHA256, t.done)
+		if hasUpdate && !p.isIgnored(in.path, history.Kept) && p.judge.file(in.path).isClean() {
 			paths = append(paths, in.path)
 		}
 	}
