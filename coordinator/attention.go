@@ -66,6 +66,7 @@ func (s *Server) ownLines() []userapi.Attention {
 	if free, problem := s.disk(); problem == "" {
 		lines = append(lines, s.diskTrend.Lines(s.identity.Node, free, time.Now())...)
 	}
+	lines = append(lines, attention.RoomLines(s.identity.Node, s.uploads.Waiting())...)
 	for _, provider := range s.providers {
 		if provider.Attention() != nil { // a login at another node may have settled it
 			provider.NoteLogin(s.accounts.LastOpenIDLogin(provider.Issuer()))

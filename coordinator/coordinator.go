@@ -316,7 +316,7 @@ func (s *Server) buildServices(context.Context) error {
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly, Owner: s.cfg.Owner,
 		PrivateLogins: s.cfg.PrivateLogins,
 		Proxies:       s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
-		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(), TempDir: s.files.TempDir,
+		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(), Disk: s.allFiles,
 		Announcement: func() string { return s.sites.Announcement().GetText() },
 	})
 	return err
@@ -328,7 +328,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.progress = attempts.NewProgress(s.hub, s.state.Active)
 	s.resumable = uploads.New(uploads.Config{
 		Node: s.identity.Node, Log: s.log, State: s.state, Disk: s.files, Guard: guard, Replica: s.replica, Port: s.port,
-		MaxSize: s.cfg.Files.maxUpload(), HasBucket: s.cfg.Files.S3 != nil, Key: s.secret.Key("ids of uploads"),
+		MaxSize: s.cfg.Files.maxUpload(), Files: s.allFiles, Key: s.secret.Key("ids of uploads"),
 		WallClock: s.cfg.WallClock, Logger: s.cfg.Logger.With("part", "resumable"),
 	})
 	s.jobs = jobs.New(jobs.Config{
@@ -349,7 +349,8 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 
 	leases := &lateLeases{}
 	s.uploads, err = sftpserver.New(
-		s.files, filepath.Join(s.dir("content"), "incoming"), leases, s.cfg.Logger.With("part", "uploads"),
+		s.files, s.allFiles.Copies(), filepath.Join(s.dir("content"), "incoming"), leases,
+		s.cfg.Logger.With("part", "uploads"),
 	)
 	if err != nil {
 		return err
@@ -358,7 +359,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	jobQuestions := sites.NewJobQuestions(s.replica, s.hub)
 	s.running = running.New(running.Config{
 		Node: s.identity.Node, State: s.state, Jobs: s.jobs, Presence: s.presence, Questions: jobQuestions,
-		Uploads: s.uploads, Disk: s.files, Replica: s.replica, Port: s.port, Hub: s.hub,
+		Uploads: s.uploads, Replica: s.replica, Port: s.port, Hub: s.hub,
 		Logger: s.cfg.Logger.With("part", "running"),
 	})
 

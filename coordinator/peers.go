@@ -13,10 +13,10 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/cluster"
 	"consort/coordinator/command"
-	"consort/coordinator/content"
 	"consort/coordinator/gossip"
 	"consort/coordinator/peer"
 	"consort/shared/atomicfile"
+	"consort/shared/room"
 )
 
 // peerAddress returns the host:port at which other nodes reach this one.
@@ -130,13 +130,13 @@ func (s *Server) reachable(configured string, l net.Listener) string {
 }
 
 func (s *Server) disk() (free uint64, problem string) {
-	bytes, _, _ := content.FreeSpace(s.cfg.Dir)
+	disk, _ := room.Measure(s.cfg.Dir)
 	if low, _, err := s.files.LowSpace(); err != nil {
 		problem = `its directory "content" is lost or cannot be read; see docs/operators/files.md`
 	} else if low {
 		problem = "its disk is nearly full"
 	}
-	return uint64(bytes), problem
+	return uint64(disk.Free), problem
 }
 
 // watchMembership returns an error when this node was removed. It cannot start again after that.

@@ -85,7 +85,7 @@ func (s *Server) enterOnce(ctx context.Context) error {
 		return err
 	}
 	err = s.definitions.PublishAll(ctx, s.cfg.Definitions...)
-	if errors.Is(err, content.ErrDiskLow) {
+	if content.IsNoRoom(err) {
 		s.cfg.Logger.Error("new definitions are not published", "error", err)
 		return nil
 	}

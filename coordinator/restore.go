@@ -162,7 +162,12 @@ func (f *stoppedFolder) restoreFiles(ctx context.Context, backup *backupstore.Ba
 		return backupfile.Summary{}, err
 	}
 	return backup.Files(func(_ string, size int64, r io.Reader) error {
-		_, err := files.Put(ctx, r, size) // the backup checks whether these are the right bytes
+		ctx, release, err := files.WithRoom(ctx, content.Result, size)
+		if err != nil {
+			return err
+		}
+		defer release()
+		_, err = files.Put(ctx, r, size) // the backup checks whether these are the right bytes
 		return err
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"consort/coordinator/content"
 	"consort/shared/retry"
+	"consort/shared/room"
 )
 
 // ErrDiskFull is returned by Start when there is too little free space in the data folder.
@@ -29,14 +29,14 @@ func checkSpace(dir string) error {
 		if err != nil {
 			return err
 		}
-		free, _, err := content.FreeSpace(path)
+		disk, err := room.Measure(path)
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
-		if free < startSpace {
+		if disk.Free < startSpace {
 			return fmt.Errorf("%w: %.1f MiB are free in %s, but starting needs %d MiB; free some space there; no "+
 				"data were changed",
-				ErrDiskFull, float64(free)/(1<<20), path, startSpace>>20)
+				ErrDiskFull, float64(disk.Free)/(1<<20), path, startSpace>>20)
 		}
 	}
 	return nil
@@ -46,10 +46,10 @@ func checkSpace(dir string) error {
 // nodes of a cluster continue, and this one would have to store their changes.
 func (s *Server) watchSpace(ctx context.Context) error {
 	for retry.Sleep(ctx, time.Second) == nil {
-		free, _, err := content.FreeSpace(s.dir("state"))
-		if err == nil && free < startSpace/2 && len(s.replica.Others()) > 0 {
+		disk, err := room.Measure(s.dir("state"))
+		if err == nil && disk.Free < startSpace/2 && len(s.replica.Others()) > 0 {
 			return fmt.Errorf("%w: %.1f MiB are free in %s; free some space there, and start this node again",
-				ErrDiskFull, float64(free)/(1<<20), s.cfg.Dir)
+				ErrDiskFull, float64(disk.Free)/(1<<20), s.cfg.Dir)
 		}
 	}
 	return nil

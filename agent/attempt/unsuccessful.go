@@ -11,6 +11,7 @@ import (
 	"consort/agent/attempt/upload"
 	"consort/agent/client"
 	"consort/agent/journal"
+	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
@@ -163,7 +164,8 @@ func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (upload.Manifest, e
 
 	a.incompleteTries++
 	var failure *job.Failure
-	if errors.As(err, &failure) || upload.IsLastingRefusal(err) || a.incompleteTries == maxIncompleteTries {
+	abortWouldWait := a.stage() == journal.Cancelling && errors.Is(err, staging.ErrNoRoom) && !errors.Is(err, staging.ErrElsewhere)
+	if errors.As(err, &failure) || upload.IsLastingRefusal(err) || abortWouldWait || a.incompleteTries == maxIncompleteTries {
 		a.job.Notes.Add("the outputs are not stored: %v", err)
 		a.incompleteTries = maxIncompleteTries
 		a.job.Logger.Warn("cannot upload the outputs of an unsuccessful job; reporting its end without them", "error", err)

@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"consort/shared/retry"
+	"consort/shared/room"
+	"consort/shared/siteapi"
 )
 
 const (
@@ -100,7 +102,8 @@ func (p *push) sendRest(ctx context.Context) error {
 	defer p.road.wanted.Add(-bytes)
 
 	err = p.sendFiles(ctx, left)
-	if errors.Is(err, ErrRefused) && !errors.Is(err, ErrOverLimit) {
+	isSameEverywhere := errors.Is(err, ErrOverLimit) || errors.Is(err, ErrNoRoom) && !errors.Is(err, ErrElsewhere)
+	if errors.Is(err, ErrRefused) && !isSameEverywhere {
 		p.u.avoid(l)
 	}
 	if isUncancelled() {
@@ -114,6 +117,9 @@ func (p *push) sendRest(ctx context.Context) error {
 
 func (p *push) sendFiles(ctx context.Context, indices []int) error {
 	if err := p.checkNode(); err != nil {
+		return err
+	}
+	if err := p.reserveRoom(); err != nil {
 		return err
 	}
 	p.u.widen(p.link)
@@ -139,6 +145,18 @@ func (p *push) sendFiles(ctx context.Context, indices []int) error {
 		})
 	}
 	return cmp.Or(g.Wait(), ctx.Err())
+}
+
+// reserveRoom has the coordinator reserve room for all files of the attempt, unless they are small.
+func (p *push) reserveRoom() error {
+	total := p.Others
+	for _, f := range p.Files {
+		total += room.OnDisk(f.Size)
+	}
+	if total <= siteapi.SmallResult {
+		return nil
+	}
+	return fromServer(p.road.nextLane().Truncate(path.Clean(p.remote("")), total))
 }
 
 // checkNode makes sure that all files go to one coordinator, which seals them together.

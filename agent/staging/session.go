@@ -130,11 +130,23 @@ func fromServer(err error) error {
 		return fmt.Errorf("%w: permission denied", ErrRefused)
 	case errors.As(err, &status) && strings.Contains(status.Error(), siteapi.SFTPOverLimit):
 		return fmt.Errorf("%w: %s", ErrOverLimit, status.Error())
+	case errors.As(err, &status) && strings.Contains(status.Error(), siteapi.SFTPNoRoom):
+		return noRoom(status)
 	case errors.As(err, &status) &&
 		status.FxCode() != sftp.ErrSSHFxConnectionLost && status.FxCode() != sftp.ErrSSHFxNoConnection:
 		return fmt.Errorf("%w: %s", ErrRefused, status.Error())
 	}
 	return err
+}
+
+// noRoom returns ErrNoRoom or ErrElsewhere with the server's reason, which pkg/sftp shows only between quotation marks.
+func noRoom(status *sftp.StatusError) error {
+	_, reason, _ := strings.Cut(status.Error(), siteapi.SFTPNoRoom)
+	reason, _, _ = strings.Cut(reason, `"`)
+	if reason, found := strings.CutSuffix(reason, siteapi.SFTPElsewhere); found {
+		return fmt.Errorf("%w: %s", ErrElsewhere, reason)
+	}
+	return fmt.Errorf("%w: %s", ErrNoRoom, reason)
 }
 
 // isFinal reports whether an error would be the same after reconnecting.

@@ -23,8 +23,19 @@ var (
 	ErrRefused = errors.New("refused by the coordinator")
 	// ErrOverLimit is the kind of ErrRefused for outputs with too many files, folders or bytes. Trying again is useless.
 	ErrOverLimit = fmt.Errorf("%w permanently", ErrRefused)
+	// ErrNoRoom is the kind of ErrRefused for files that do not fit on the coordinators' disks. Those that were sent are
+	// gone. Its text is for users.
+	ErrNoRoom error = refusalKind("the coordinators have no room for the outputs")
+	// ErrElsewhere is the kind of ErrNoRoom after which the next push tries another coordinator, which may have room.
+	ErrElsewhere = fmt.Errorf("%w", ErrNoRoom)
 	// ErrMoved means that the upload has reached another coordinator than before. That one needs all files.
 	ErrMoved = errors.New("another coordinator receives the outputs now")
 	// ErrHostKey means that the server does not have the host key that was pinned at enrolment. Nothing was sent.
 	ErrHostKey = errors.New("the SFTP server's host key is not the pinned one (the key in agent.toml)")
 )
+
+// refusalKind is ErrRefused in other words.
+type refusalKind string
+
+func (k refusalKind) Error() string { return string(k) }
+func (refusalKind) Unwrap() error   { return ErrRefused }

@@ -91,6 +91,8 @@ type Upload struct {
 	Job   string
 	Epoch uint64
 	Files []File
+	// Others is the size in bytes of the attempt's files that the coordinator has already.
+	Others int64
 	// Node is the id of the coordinator that has other files of the attempt. Empty: any coordinator will do.
 	Node string
 	// Avoid is a node that could not complete the upload. If it is reached, Push fails with ErrMoved, and the next one

@@ -77,8 +77,8 @@ type Config struct {
 	Brand page.Brand
 	// Announcement returns the text that all pages show, or "". Default: there is none.
 	Announcement func() string
-	// TempDir returns the folder in which large bodies wait for their turn. Default: they wait in memory.
-	TempDir func() (string, error)
+	// Disk has the room for uploads, and the folder in which large bodies wait for their turn. Default: they wait in memory.
+	Disk request.Disk
 	// LocalOnly refuses anonymous requests unless they were sent to localhost, 127.0.0.1 or [::1] without a proxy. It
 	// is for a server on one person's machine (consort dev).
 	LocalOnly bool

@@ -31,7 +31,12 @@ func answerExpect(handle fasthttp.RequestHandler, more *lazyregexp.Regexp) func(
 		if status := ctx.Response.StatusCode(); status != http.StatusContinue {
 			return status
 		}
+		room := ctx.UserValue(request.RoomKey{})
+		ctx.RemoveUserValue(request.RoomKey{}) // so that it is not closed
 		ctx.ResetUserValues()
+		if room != nil {
+			ctx.SetUserValue(request.RoomKey{}, room)
+		}
 		ctx.Response.Reset()
 		return http.StatusContinue
 	}

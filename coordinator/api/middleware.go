@@ -196,7 +196,7 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
 	page.SetBrand(c, &s.cfg.Brand)
-	info.Announcement, info.TempDir = s.cfg.Announcement, s.cfg.TempDir
+	info.Announcement, info.Disk = s.cfg.Announcement, s.cfg.Disk
 	c.SetUserContext(jobs.WithBase(c.UserContext(), base))
 	if c.Method() == fiber.MethodHead {
 		c.SetUserContext(jobs.OnlyLooking(c.UserContext()))

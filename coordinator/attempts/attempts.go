@@ -22,6 +22,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
+	"consort/coordinator/filestore"
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/coordinator/sftpserver"
@@ -56,6 +57,7 @@ type Files interface {
 	Stat(sha256 string) (content.File, error)
 	MakeSafe(ctx context.Context, files []content.File) error
 	CheckRoom(size int64) error
+	NewReservation(content.Kind) *filestore.Reservation
 }
 
 // Uploads are the files that sites push before they are sealed.
@@ -65,6 +67,7 @@ type Uploads interface {
 	Sealed(job string, epoch uint64) (bool, error)
 	Seal(ctx context.Context, job string, epoch uint64, files []sftpserver.ManifestFile) error
 	SealInMemory(ctx context.Context, job string, epoch uint64, files []sftpserver.ManifestFile) error
+	KeepRoom(job string, epoch uint64) (release func())
 	Discard(ctx context.Context, job string, epoch uint64) error
 	DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error
 }

@@ -33,6 +33,7 @@ func (s *Service) StoreLog(ctx context.Context, a Attempt, name string, r io.Rea
 	if j.Deleted && ids.IsPersonal(a.Site) { // it has no owner whose quota would count
 		return siteapi.StoredLog{}, fmt.Errorf("%w: the job is deleted", command.ErrInvalid)
 	}
+	ctx = s.cfg.Files.NewReservation(content.Essential).In(ctx) // it reserves nothing ahead, so it needs no Release
 	file, err := s.cfg.Files.Put(ctx, countedLog{r, s.arrivalsOf(a.Site, j), a}, limit)
 	if errors.Is(err, content.ErrTooLarge) {
 		return siteapi.StoredLog{}, fmt.Errorf("%w: the upload of %s may have at most %d bytes", command.ErrTooLarge, name, limit)

@@ -123,6 +123,7 @@ func (s *Service) sealHere(ctx context.Context, a Attempt, r siteapi.SealRequest
 		seal = s.cfg.Uploads.SealInMemory
 	}
 	s.countSealed(a, files)
+	defer s.cfg.Uploads.KeepRoom(a.Job, a.Epoch)()
 	err := seal(ctx, a.Job, a.Epoch, files)
 	if err == nil {
 		err = s.makeSafe(ctx, files)

@@ -6,7 +6,7 @@
 //	agents.go     sites whose agents are old, and what they get wrong
 //	attempts.go   how attempts end, and sites at which they fail
 //	upkeep.go     backups and certificates
-//	disk.go       when the disk of a node will be full
+//	disk.go       when the disk of a node will be full, and outputs that do not fit
 //	alerts.go     the log, mails and webhooks
 //	metrics.go    metrics about lines, jobs and sites
 //
@@ -51,7 +51,8 @@ const (
 var worstFirst = []string{
 	cluster.KindLeader, cluster.KindState, cluster.KindFilesLost, cluster.KindFilesAway, cluster.KindDisk,
 	cluster.KindStore, kindCertificate, cluster.KindNode, kindSiteOffline, kindSiteDisk, kindSiteSoftware,
-	kindSiteFailing, kindSiteNode, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindDiskTrend, kindBackup,
+	kindSiteFailing, kindSiteNode, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindRoom, kindDiskTrend,
+	kindBackup,
 }
 
 // cacheTime is how long the result of the checks is cached, so that pages stay quick with thousands of sites.
@@ -243,7 +244,7 @@ func (s *Service) checkedAtNodes(nodes *userapi.Cluster) []string {
 	}
 	add("leader", cluster.KindLeader)
 	add("nodes", cluster.KindNode, cluster.KindVoters)
-	add("disks", cluster.KindDisk, kindDiskTrend)
+	add("disks", cluster.KindDisk, kindRoom, kindDiskTrend)
 	add("equal states", cluster.KindState)
 	if nodes.Files != nil {
 		add("copies of files", cluster.KindStore, cluster.KindFilesLost, cluster.KindFilesAway, cluster.KindFilesUnsafe)

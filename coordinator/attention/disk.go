@@ -3,14 +3,18 @@ package attention
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"consort/coordinator/sftpserver"
+	"consort/shared/config"
 	"consort/shared/userapi"
 )
 
 const (
 	kindDiskTrend = "disk-trend"
+	kindRoom      = "room"
 
 	day         = 24 * time.Hour
 	sampleEvery = time.Hour
@@ -54,4 +58,33 @@ func (d *DiskTrend) Lines(node string, free uint64, now time.Time) []userapi.Att
 			float64(free)/(1<<30), perDay/(1<<30)),
 		Action: "Enlarge the disk, delete jobs, or lower the users' quotas.",
 	}}
+}
+
+// RoomLines returns a line if a node keeps refusing the outputs of jobs. They are given with the largest first.
+func RoomLines(node string, waiting []sftpserver.Waiting) []userapi.Attention {
+	if len(waiting) == 0 {
+		return nil
+	}
+	const named = 5
+	var others []string
+	for _, w := range waiting[1:min(len(waiting), named)] {
+		others = append(others, fmt.Sprintf("%s (%s)", w.Job, config.Size(w.Bytes).Decimal()))
+	}
+	if len(waiting) > named {
+		others = append(others, fmt.Sprintf("and %d more", len(waiting)-named))
+	}
+
+	first := waiting[0]
+	line := userapi.Attention{
+		Kind: kindRoom, Urgency: userapi.Now, Node: node, Link: "/help/operators/files#a-result-that-does-not-fit",
+		Title: fmt.Sprintf("node %s has no room for the outputs of job %s (%s)",
+			node, first.Job, config.Size(first.Bytes).Decimal()),
+		Effect: fmt.Sprintf("The outputs stay at their site, and the job cannot complete: %v.", first.Reason),
+		Action: fmt.Sprintf(`Delete old jobs, enlarge the disks, or give up these outputs with "consort job abort %s".`,
+			first.Job),
+	}
+	if len(others) > 0 {
+		line.Effect += " These jobs wait too: " + strings.Join(others, ", ") + "."
+	}
+	return []userapi.Attention{line}
 }

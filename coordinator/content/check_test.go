@@ -100,8 +100,8 @@ func TestCopyThatDoesNotFit(t *testing.T) {
 		Statfs: func(string) (free, total int64, err error) { return 10 << 30, 100 << 30, nil },
 	})
 	errRead := errors.New("it was read")
-	for size, wanted := range map[int64]error{8 << 30: errRead, 9<<30 + 1: content.ErrDiskLow, 20 << 30: content.ErrDiskLow} {
-		_, err := s.ReceiveCopy(t.Context(), iotest.ErrReader(errRead), content.File{Size: size})
+	for size, wanted := range map[int64]error{5 << 30: errRead, 5<<30 + 1: content.ErrDiskLow, 96 << 30: content.ErrDiskSmall} {
+		_, err := s.ReceiveCopy(t.Context(), iotest.ErrReader(errRead), content.File{Size: size}, content.Ordinary)
 		want(t, err, wanted)
 	}
 }

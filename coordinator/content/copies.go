@@ -21,11 +21,13 @@ type Copy struct {
 }
 
 // ReceiveCopy reads a known file from r. The caller must pass it to StoreCopies. The error is ErrCorrupt if r has other
-// bytes, and ErrDiskLow if the file does not fit.
-func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (*Copy, error) {
-	if err := s.space.checkRoom(want.Size); err != nil {
+// bytes, and that of Room.Reserve if the file does not fit.
+func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File, kind Kind) (*Copy, error) {
+	ctx, release, err := s.WithRoom(ctx, kind, want.Size)
+	if err != nil {
 		return nil, err
 	}
+	defer release()
 	f, got, err := s.writeTemporary(ctx, io.LimitReader(r, want.Size), want.Size)
 	failpoint.Here("content-mid-copy")
 	switch {

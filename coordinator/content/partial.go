@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"consort/shared/atomicfile"
-	"consort/shared/config"
 )
 
 // checkpointEvery is how much time of a transfer a crash can cost.
@@ -56,24 +55,6 @@ func (s *Store) Partials() (names []string, err error) {
 		names = append(names, e.Name())
 	}
 	return names, err
-}
-
-// CheckRoom fails with ErrDiskLow if so many more bytes would leave less free disk space than a limit.
-func (s *Store) CheckRoom(size int64) error {
-	bytes, fraction, err := s.space.free()
-	if err != nil {
-		return err
-	}
-	left, limits := bytes-size, s.space.limits
-	if bytes > 0 {
-		fraction *= float64(left) / float64(bytes)
-	}
-	if limits.Soft.isMoreThan(left, fraction) || limits.Hard.isMoreThan(left, fraction) {
-		return fmt.Errorf("%w: uploads need %s of disk space plus a reserve, but the coordinator has only %s "+
-			"free; tell its operator",
-			ErrDiskLow, config.Size(size).Decimal(), config.Size(bytes).Decimal())
-	}
-	return nil
 }
 
 func (p *Partial) path(name string) string { return filepath.Join(p.dir, name) }
@@ -118,7 +99,7 @@ func (p *Partial) Received() (File, error) {
 }
 
 // Append adds the bytes of r. It keeps what has arrived when r fails. But if accept is not nil, it keeps all or nothing:
-// accept is called at the end of r. Append fails with ErrTooLarge, ErrDiskLow, or the error of ctx, r or accept.
+// accept is called at the end of r. Append fails like Put, or with the error of accept.
 func (p *Partial) Append(ctx context.Context, r io.Reader, accept func() error) error {
 	w, err := p.openWriter()
 	if err != nil {
@@ -186,10 +167,14 @@ func (w *partialWriter) copy(ctx context.Context, r io.Reader, savesOften bool) 
 	defer w.store.buffers.Put(pooled)
 
 	h, buf := w.hasher, pooled[:]
+	space := w.store.roomFor(ctx)
 	for checked, saved := h.size, time.Now(); ctx.Err() == nil; {
 		n, readErr := r.Read(buf)
 		if h.size+int64(n) > w.size {
 			return fmt.Errorf("the client sent more than the %d bytes that it announced for the upload: %w", w.size, ErrTooLarge)
+		}
+		if err := space.Use(n); err != nil {
+			return err
 		}
 		if _, err := w.data.Write(buf[:n]); err != nil {
 			return DiskError("write an upload", err)
@@ -201,10 +186,7 @@ func (w *partialWriter) copy(ctx context.Context, r io.Reader, savesOften bool) 
 			return readErr
 		}
 
-		if h.size-checked > spaceCheckEvery {
-			if err := w.store.space.checkHard(); err != nil {
-				return err
-			}
+		if h.size-checked > writebackEvery {
 			StartWriteback(w.data, checked, h.size-checked)
 			checked = h.size
 		}

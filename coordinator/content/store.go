@@ -28,6 +28,7 @@ import (
 
 	"consort/shared/atomicfile"
 	"consort/shared/ids"
+	"consort/shared/room"
 )
 
 var (
@@ -41,14 +42,16 @@ var (
 	ErrTooLarge = errors.New("larger than allowed")
 	// ErrDiskLow is returned if there is too little free disk space. Nothing was stored. It may succeed later.
 	ErrDiskLow = errors.New("too little free disk space")
+	// ErrDiskSmall is returned for files that would not fit even if the disk were empty. Nothing was stored.
+	ErrDiskSmall = errors.New("the coordinator's disk is too small")
 	// ErrCorrupt is returned for a stored file whose content does not match its SHA-256 any more.
 	ErrCorrupt = errors.New("the stored file is damaged; only the operator can restore it")
 )
 
 const (
-	tinyFile        = 32 << 10  // bytes that may stay in memory while a client reads slowly
-	copyBuffer      = 256 << 10 // bytes that are copied between two checks of the context
-	spaceCheckEvery = 16 << 20  // bytes that are written between two checks of the free disk space
+	tinyFile       = 32 << 10  // bytes that may stay in memory while a client reads slowly
+	copyBuffer     = 256 << 10 // bytes that are copied between two checks of the context
+	writebackEvery = 16 << 20  // bytes after which the system is asked to write them to the disk
 )
 
 // File identifies a stored file.
@@ -68,10 +71,11 @@ type Config struct {
 
 // Store is a directory of files. Its methods can be called concurrently.
 type Store struct {
-	dir   string
-	space *space
-	log   *slog.Logger
-	clock func() time.Time
+	dir     string
+	limits  SpaceLimits
+	account *room.Account
+	log     *slog.Logger
+	clock   func() time.Time
 
 	// removing is locked while a file is removed, and read-locked while one is moved in. So a file that is stored again
 	// is not removed as an old one.
@@ -100,7 +104,8 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{
 		dir: cfg.Dir, log: cfg.Logger, clock: cfg.WallClock, folders: map[string]*folder{}, damaged: cfg.Damaged,
 	}
-	s.space = newSpace(cfg.SpaceLimits, s.tmpDir()) // fails if the folders are lost, until Open makes them again
+	s.limits = cfg.SpaceLimits.withDefaults()
+	s.account = room.New(s.measure)
 	s.buffers.New = func() any { return new([copyBuffer]byte) }
 
 	if err := os.RemoveAll(s.tmpDir()); err != nil {
@@ -133,8 +138,8 @@ func (s *Store) pathOf(sum string) string        { return filepath.Join(s.folder
 func (s *Store) folder(sum string) *folder       { return s.folders[sum[:2]] }
 func (s *Store) checksumsPath(sum string) string { return filepath.Join(s.dir, "checksums", sum) }
 
-// Put stores the bytes of r, at most limit, and returns when they are durable. It fails with ErrTooLarge, ErrDiskLow,
-// or the error of ctx or r. Then nothing is stored.
+// Put stores the bytes of r, at most limit, and returns when they are durable. It fails with ErrTooLarge, like
+// Room.Use, or with the error of ctx or r. Then nothing is stored.
 func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error) {
 	stored, err := s.PutOneOfMany(ctx, r, limit)
 	if err != nil {
@@ -145,10 +150,6 @@ func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error)
 
 // PutOneOfMany is Put, but the file is durable only after SyncFolders.
 func (s *Store) PutOneOfMany(ctx context.Context, r io.Reader, limit int64) (File, error) {
-	if err := s.space.checkSoft(); err != nil {
-		return File{}, err
-	}
-
 	// Many files are empty, for example the standard error of most jobs. They need no new file.
 	start := bufio.NewReaderSize(r, 512)
 	if _, err := start.Peek(1); errors.Is(err, io.EOF) && s.Renew(ctx, emptySHA256) == nil {
@@ -166,7 +167,7 @@ func (s *Store) PutOneOfMany(ctx context.Context, r io.Reader, limit int64) (Fil
 }
 
 // TempDir returns a folder for files that a request needs for a short time. It fails with ErrDiskLow.
-func (s *Store) TempDir() (string, error) { return s.tmpDir(), s.space.checkSoft() }
+func (s *Store) TempDir() (string, error) { return s.tmpDir(), s.CheckRoom(1) }
 
 // writeTemporary returns an open file with the bytes of r.
 func (s *Store) writeTemporary(ctx context.Context, r io.Reader, limit int64) (*os.File, *Hasher, error) {
@@ -217,6 +218,7 @@ func (s *Store) copyHashed(ctx context.Context, f *os.File, r io.Reader, limit i
 	defer s.buffers.Put(pooled)
 
 	h, buf := NewHasher(), pooled[:]
+	space := s.roomFor(ctx)
 	var size, checked int64
 	for {
 		if err := ctx.Err(); err != nil {
@@ -226,10 +228,10 @@ func (s *Store) copyHashed(ctx context.Context, f *os.File, r io.Reader, limit i
 		if size += int64(n); size > limit {
 			return nil, fmt.Errorf("more than %d bytes: %w", limit, ErrTooLarge)
 		}
-		if size-checked > spaceCheckEvery {
-			if err := s.space.checkHard(); err != nil {
-				return nil, err
-			}
+		if err := space.Use(n); err != nil {
+			return nil, err
+		}
+		if size-checked > writebackEvery {
 			StartWriteback(f, checked, size-checked)
 			checked = size
 		}
@@ -421,15 +423,6 @@ func (s *Store) compare(ctx context.Context, sum string, f *os.File) (_ *Hasher,
 	}
 	return h, nil
 }
-
-// LowSpace reports whether the free disk space is below the soft and the hard limit.
-func (s *Store) LowSpace() (soft, hard bool, err error) { return s.space.low() }
-
-// CheckSoftLimit fails with ErrDiskLow if the free disk space is below a limit. Then no new files must be accepted.
-func (s *Store) CheckSoftLimit() error { return s.space.checkSoft() }
-
-// CheckHardLimit fails with ErrDiskLow if the free disk space is below the hard limit. Then nothing must be written.
-func (s *Store) CheckHardLimit() error { return s.space.checkHard() }
 
 // DiskError wraps an error of a write. It adds ErrDiskLow if the disk or the quota is full.
 func DiskError(doing string, err error) error {

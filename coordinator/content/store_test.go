@@ -134,9 +134,21 @@ func TestSpaceLimits(t *testing.T) {
 		if soft != c.soft || hard != c.hard || err != nil {
 			t.Errorf("%s: soft %v, hard %v, %v", c.name, soft, hard, err)
 		}
-		_, err = s.Put(t.Context(), strings.NewReader("x"), 1)
-		if errors.Is(err, content.ErrDiskLow) != c.soft {
-			t.Errorf("%s: put: %v", c.name, err)
+		for _, file := range []struct {
+			kind    content.Kind
+			size    int
+			refused bool
+		}{
+			{content.Ordinary, 1, c.soft},
+			{content.Result, 2 << 20, c.hard},
+			{content.Result, 2<<20 + 1, c.soft},
+			{content.Essential, 2<<20 + 1, c.hard},
+		} {
+			_, err = s.Put(s.NewRoom(file.kind).In(t.Context()), bytes.NewReader(make([]byte, file.size)), 1<<30)
+			if errors.Is(err, content.ErrDiskLow) != file.refused {
+				t.Errorf("%s: a file of kind %d with %d bytes got %v; want a refusal: %v",
+					c.name, file.kind, file.size, err, file.refused)
+			}
 		}
 	}
 }

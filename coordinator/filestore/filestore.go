@@ -23,6 +23,8 @@ type Store interface {
 	// MakeSafe returns when files would survive the loss of any one node. They are on this node's disk, or were made safe
 	// before. It fails with content.ErrNotSafe, or like a read.
 	MakeSafe(ctx context.Context, files []content.File) error
+	// Copies returns what keeps room for MakeSafe.
+	Copies() Copies
 	// Open opens a file. The caller closes it.
 	Open(sum string) (*content.Reader, error)
 	// Stat returns the size of a file.
@@ -82,6 +84,9 @@ func (s *Service) Put(ctx context.Context, r io.Reader, limit int64) (content.Fi
 	if err != nil {
 		return file, err
 	}
+	if reserved, ok := ctx.Value(reservationKey{}).(*Reservation); ok {
+		defer reserved.KeepAlive()()
+	}
 	return file, s.MakeSafe(ctx, []content.File{file})
 }
 
@@ -132,6 +137,11 @@ func CopyToDisk(ctx context.Context, from Store, disk *content.Store, sum string
 		return err
 	}
 	defer f.Close()
+	ctx, release, err := disk.WithRoom(ctx, content.Result, f.Size())
+	if err != nil {
+		return err
+	}
+	defer release()
 	_, err = disk.Put(ctx, f, f.Size())
 	return err
 }
@@ -158,7 +168,7 @@ func (s *Service) Verify(ctx context.Context, sum string) error {
 // LowSpace is that of this node's disk.
 func (s *Service) LowSpace() (soft, hard bool, err error) { return s.disk.LowSpace() }
 
-// CheckRoom fails with content.ErrDiskLow if this node's disk has no room for so many more bytes.
+// CheckRoom is that of this node's disk.
 func (s *Service) CheckRoom(size int64) error { return s.disk.CheckRoom(size) }
 
 // Hold is that of this node's disk.

@@ -15,7 +15,6 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
-	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
@@ -55,7 +54,6 @@ type Config struct {
 	Presence  *sites.Presence
 	Questions *sites.JobQuestions
 	Uploads   *sftpserver.Uploads
-	Disk      *content.Store
 	Replica   *replica.Replica
 	Port      *peer.Port
 	Hub       *watch.Hub

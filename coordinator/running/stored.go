@@ -59,10 +59,7 @@ func (s *Service) UploadLease(ctx context.Context, site, job string, upload uint
 	default:
 	}
 
-	noRoom := s.cfg.Disk.CheckRoom(g.MaxBytes)
-	return sftpserver.Lease{
-		Job: job, Epoch: upload, MaxFiles: 1, MaxBytes: g.MaxBytes, Count: func(int64) error { return noRoom },
-	}, nil
+	return sftpserver.Lease{Job: job, Epoch: upload, MaxFiles: 1, MaxBytes: g.MaxBytes, IsTemporary: true}, nil
 }
 
 // Run deletes expired snapshots from this node's disk, also those of an earlier process, until ctx ends. Downloads that

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 )
 
 const (
@@ -52,8 +53,10 @@ type attemptFolder struct {
 	sealing sync.Mutex // one seal or discard at a time
 	inStore bool       // all sealed files are in the store; guarded by sealing
 	state   atomic.Int32
-	bytes   atomic.Int64 // sum of the files' sizes
-	entries atomic.Int64 // files and directories that were made
+	bytes   atomic.Int64                          // sum of the files' sizes
+	entries atomic.Int64                          // files and directories that were made
+	room    atomic.Pointer[filestore.Reservation] // see Uploads.roomOf
+	refused atomic.Pointer[refusal]               // nil unless the outputs wait for room
 
 	mu       sync.Mutex
 	files    map[string]*upload // nil until load
@@ -134,6 +137,7 @@ func (a *attemptFolder) discard(ctx context.Context) error {
 	for _, u := range files {
 		u.waitForWrite()
 	}
+	a.releaseRoom()
 
 	if err := ctx.Err(); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/pkg/sftp"
 
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 )
 
 // oneLease gives all sites the lease of one attempt.
@@ -167,7 +168,7 @@ func FuzzSFTP(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := t.TempDir()
-		us, err := New(store, dir, oneLease{job}, log)
+		us, err := New(store, filestore.NoCopies{}, dir, oneLease{job}, log)
 		if err != nil {
 			t.Fatal(err)
 		}

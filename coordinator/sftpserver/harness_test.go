@@ -23,6 +23,7 @@ import (
 
 	"consort/agent/staging"
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 	"consort/coordinator/sftpserver"
 	"consort/shared/ids"
 	"consort/shared/testenv"
@@ -64,7 +65,7 @@ func (w *world) start() {
 	store, err := content.Open(content.Config{Dir: w.dir, SpaceLimits: w.limits, Logger: log})
 	check(w.t, err)
 	w.store = store
-	w.uploads, err = sftpserver.New(store, filepath.Join(w.dir, "incoming"), w, log)
+	w.uploads, err = sftpserver.New(store, filestore.NoCopies{}, filepath.Join(w.dir, "incoming"), w, log)
 	check(w.t, err)
 	w.server, err = sftpserver.NewServer(sftpserver.ServerConfig{
 		Uploads: w.uploads, Sites: w, HostKey: w.host, Logger: log,

@@ -74,7 +74,8 @@ const siteExtension = "consort-site"
 // Server is an SSH server for agents. It only supports SFTP: no shell, commands, forwarding or passwords.
 //
 // A client can use /<job>/<epoch>/ of the attempts whose lease its site has. There it can make directories, write,
-// rename and remove files, and list names and sizes. It cannot read files, or set links, modes, owners and times.
+// rename and remove files, and list names and sizes. By setting the size of that directory, it reserves room. It cannot
+// read files, or set links, modes, owners and times.
 type Server struct {
 	cfg         ServerConfig
 	ssh         *ssh.ServerConfig

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path"
 	"sync"
@@ -142,7 +143,7 @@ func (s *session) openFile(r *sftp.Request) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.server.cfg.Uploads.store.CheckSoftLimit(); err != nil {
+	if err := s.server.cfg.Uploads.checkOpen(s.ctx, a, l); err != nil {
 		return nil, err
 	}
 	flags := r.Pflags()
@@ -153,7 +154,7 @@ func (s *session) openFile(r *sftp.Request) (*handle, error) {
 	return &handle{session: s, folder: a, upload: u, request: r, lease: l, checked: time.Now()}, f.Close()
 }
 
-// Filecmd makes directories, and removes and renames files. It refuses links and attributes.
+// Filecmd makes directories, removes and renames files, and reserves room. It refuses links and other attributes.
 func (s *session) Filecmd(r *sftp.Request) error {
 	switch r.Method {
 	case "Mkdir":
@@ -170,9 +171,24 @@ func (s *session) Filecmd(r *sftp.Request) error {
 		return s.clientError(r, err)
 	case "Rename":
 		return s.rename(r, false)
+	case "Setstat":
+		return s.clientError(r, s.reserve(r))
 	default:
 		return s.clientError(r, sftp.ErrSSHFxPermissionDenied)
 	}
+}
+
+// reserve reserves room if the request sets the size of an attempt's folder, and nothing else.
+func (s *session) reserve(r *sftp.Request) error {
+	a, l, t, err := s.lookup(r.Filepath)
+	if err != nil {
+		return err
+	}
+	attributes := r.Attributes()
+	if t.rel != "" || r.AttrFlags() != (sftp.FileAttrFlags{Size: true}) || attributes == nil {
+		return sftp.ErrSSHFxPermissionDenied
+	}
+	return s.server.cfg.Uploads.reserve(s.ctx, a, l, int64(min(attributes.Size, math.MaxInt64/2)))
 }
 
 // PosixRename is a rename that can replace a file.
@@ -227,9 +243,12 @@ func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
 // clientError returns the error that the client gets. It logs errors of the server, and leaves out their paths.
 func (s *session) clientError(r *sftp.Request, err error) error {
 	var errno syscall.Errno
+	var noRoom noRoomError
 	switch {
 	case err == nil:
 		return nil
+	case errors.As(err, &noRoom):
+		return noRoom
 	case errors.Is(err, ErrNoLease):
 		return fmt.Errorf("%w: %w", ErrNoLease, sftp.ErrSSHFxNoSuchFile)
 	case errors.Is(err, fs.ErrNotExist):
@@ -270,14 +289,11 @@ type handle struct {
 // WriteAt writes and hashes bytes.
 func (h *handle) WriteAt(b []byte, off int64) (int, error) {
 	l, err := h.currentLease()
-	if err == nil {
-		err = h.session.server.cfg.Uploads.store.CheckHardLimit()
-	}
 	if err == nil && (off < 0 || off+int64(len(b)) < off) {
 		err = fmt.Errorf("offset %d: %w", off, fs.ErrInvalid)
 	}
 	if err == nil {
-		err = h.write(l, b, off)
+		err = h.session.server.cfg.Uploads.writeInRoom(h.folder, l, len(b), func() error { return h.write(l, b, off) })
 	}
 	if err != nil {
 		return 0, h.session.clientError(h.request, err)

@@ -6,6 +6,7 @@
 //	session.go      SFTP requests. A site can write only below the folder of an attempt whose lease it has
 //	folder.go       the uploaded files of one attempt
 //	upload.go       one file. It is hashed while it arrives, so that a broken upload can resume (Uploads.Offset)
+//	room.go         the disk space of the uploads, and those that wait for it
 //	seal.go         checks the files of an attempt, makes them durable and moves them into the store
 //
 // Files on disk:
@@ -29,6 +30,7 @@ import (
 	"sync"
 
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 	"consort/shared/atomicfile"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
@@ -55,6 +57,8 @@ type Lease struct {
 	MaxFileBytes int64 // of one file
 	// Count gets the size of all files together before it grows, and can refuse it. It may be nil.
 	Count func(bytes int64) error
+	// IsTemporary means that the files are never sealed, and so need no room for copies.
+	IsTemporary bool
 }
 
 // Leases returns the lease of a site for an attempt, or ErrNoLease. It is called for every request except writes, and
@@ -66,6 +70,7 @@ type Leases interface {
 // Uploads has the folders of the attempts. Its methods can be called concurrently.
 type Uploads struct {
 	store  *content.Store
+	copies filestore.Copies
 	dir    string
 	leases Leases
 	log    *slog.Logger
@@ -76,7 +81,7 @@ type Uploads struct {
 
 // New returns the uploads in dir, including those of an earlier process. Sealed files move to the store, which must be
 // on the same file system.
-func New(store *content.Store, dir string, leases Leases, logger *slog.Logger) (*Uploads, error) {
+func New(store *content.Store, copies filestore.Copies, dir string, leases Leases, logger *slog.Logger) (*Uploads, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory for uploads: %w", err)
 	}
@@ -86,7 +91,9 @@ func New(store *content.Store, dir string, leases Leases, logger *slog.Logger) (
 	if err := removeEmptyFolders(dir); err != nil {
 		return nil, err
 	}
-	return &Uploads{store: store, dir: dir, leases: leases, log: logger, folders: make(map[attemptID]*attemptFolder)}, nil
+	return &Uploads{
+		store: store, copies: copies, dir: dir, leases: leases, log: logger, folders: make(map[attemptID]*attemptFolder),
+	}, nil
 }
 
 // removeEmptyFolders removes the folders of jobs without an attempt, which a crash can leave.

@@ -3,7 +3,7 @@ package state
 import (
 	"fmt"
 
-	"golang.org/x/sys/unix"
+	"consort/shared/room"
 )
 
 // neededSpace is enough for a transaction, and for the memory table that it may fill.
@@ -13,13 +13,13 @@ const neededSpace = 32 << 20
 // from a full disk: the kernel sends SIGBUS, and package mapfault ends the process at once. The files cannot be
 // allocated in advance, because Badger writes to each as soon as it has created it.
 func (s *Store) checkSpace() error {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(s.cfg.Dir, &disk); err != nil || disk.Blocks == 0 {
+	disk, err := room.Measure(s.cfg.Dir)
+	if err != nil || disk.Size == 0 {
 		return nil // unknown; the write will show whether the disk works
 	}
-	if free := disk.Bavail * uint64(disk.Bsize); free < neededSpace {
+	if disk.Free < neededSpace {
 		return fmt.Errorf("the disk is full: %.1f MiB are free in %s; make room there, and start this node again",
-			float64(free)/(1<<20), s.cfg.Dir)
+			float64(disk.Free)/(1<<20), s.cfg.Dir)
 	}
 	return nil
 }

@@ -55,7 +55,9 @@ func (r *receiver) finish(t *transfer, record *state.Upload) *finishing {
 		return f // the next start does it
 	}
 	r.finishers.Go(func() {
+		end := t.room.KeepAlive()
 		f.failure = r.makeSafe(r.life, record, f)
+		end()
 		if r.life.Err() == nil {
 			_ = r.discard(r.life, partialName(record.Id, record.CreatedUs)) // or tidy does it
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 	"consort/coordinator/state"
 )
 
@@ -26,6 +27,7 @@ type order struct {
 	ID        string
 	CreatedUs int64
 	Offset    int64
+	Following int64
 	Checksum  string
 	Wait      time.Duration // for the file to become safe
 }
@@ -40,8 +42,7 @@ const (
 
 // receiver has the uploads whose bytes are on this node's disk.
 type receiver struct {
-	cfg  Config
-	room room
+	cfg Config
 
 	life      context.Context // of the work that outlasts requests
 	endLife   context.CancelFunc
@@ -53,7 +54,6 @@ type receiver struct {
 
 func newReceiver(cfg Config) *receiver {
 	r := &receiver{cfg: cfg, transfers: map[string]*transfer{}}
-	r.room.disk, r.room.promises = cfg.Disk, map[string]promise{}
 	r.life, r.endLife = context.WithCancel(context.Background())
 	return r
 }
@@ -61,6 +61,7 @@ func newReceiver(cfg Config) *receiver {
 // transfer has what the requests for one upload share.
 type transfer struct {
 	lock chan struct{} // a mutex for the partial file
+	room *filestore.Reservation
 
 	mu          sync.Mutex
 	interrupt   func()    // of the request that has the lock
@@ -75,7 +76,7 @@ func (r *receiver) transfer(name string) *transfer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.transfers[name] == nil {
-		r.transfers[name] = &transfer{lock: make(chan struct{}, 1)}
+		r.transfers[name] = &transfer{lock: make(chan struct{}, 1), room: r.cfg.Files.NewReservation(content.Ordinary)}
 	}
 	return r.transfers[name]
 }
@@ -98,7 +99,6 @@ func (r *receiver) record(ctx context.Context, id string, createdUs int64) (reco
 func (r *receiver) carryOut(ctx context.Context, o order, piece *Piece) (Progress, error) {
 	name := partialName(o.ID, o.CreatedUs)
 	if o.Action == discard {
-		r.room.update(o.ID, 0)
 		return Progress{}, r.discard(ctx, name)
 	}
 	t := r.transfer(name)
@@ -154,15 +154,19 @@ func (r *receiver) add(ctx context.Context, t *transfer, o order, piece *Piece) 
 	case received.Size != o.Offset:
 		return wrongOffset(o.Offset, received.Size)
 	}
-	if err := r.room.reserve(o.ID, record.Owner, record.Size, record.Size-o.Offset); err != nil {
+	if t.room.IsIdle() {
+		if err := t.room.Reserve(ctx, record.Size+o.Following, o.Offset); err != nil {
+			return err
+		}
+	}
+	if err := r.append(t.room.In(ctx), record, o, t.watch(piece)); err != nil {
+		t.room.Release()
 		return err
 	}
+	return nil
+}
 
-	missing := record.Size - o.Offset
-	body := t.watch(piece, func(n int) {
-		missing -= int64(n)
-		r.room.update(o.ID, max(0, missing))
-	})
+func (r *receiver) append(ctx context.Context, record *state.Upload, o order, body io.Reader) error {
 	h, want, err := parseChecksum(o.Checksum)
 	if err != nil {
 		return err
@@ -222,25 +226,23 @@ func (t *transfer) release() {
 	<-t.lock
 }
 
-// watch returns the body of the request that has the lock. It calls arrived after each read.
-func (t *transfer) watch(piece *Piece, arrived func(n int)) io.Reader {
+// watch returns the body of the request that has the lock.
+func (t *transfer) watch(piece *Piece) io.Reader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.interrupt = piece.Interrupt
-	return &watchedBody{t, piece.Body, arrived}
+	return &watchedBody{t, piece.Body}
 }
 
 type watchedBody struct {
 	transfer *transfer
 	body     io.Reader
-	arrived  func(n int)
 }
 
 func (w *watchedBody) Read(p []byte) (int, error) {
 	w.transfer.setSilence(time.Now())
 	n, err := w.body.Read(p)
 	w.transfer.setSilence(time.Time{})
-	w.arrived(n)
 	return n, err
 }
 
@@ -257,6 +259,7 @@ func (r *receiver) discard(ctx context.Context, name string) error {
 		return err
 	}
 	defer t.release()
+	t.room.Release()
 	r.mu.Lock()
 	delete(r.transfers, name)
 	r.mu.Unlock()

@@ -33,7 +33,7 @@ type reply struct {
 // relayedErrors are those that keep their meaning at the other node, by their codes.
 var relayedErrors = map[string]error{
 	"not-found": ErrNotFound, "offset": ErrOffset, "locked": ErrLocked, "checksum": ErrChecksum,
-	"too-large": content.ErrTooLarge, "disk-low": content.ErrDiskLow,
+	"too-large": content.ErrTooLarge, "disk-low": content.ErrDiskLow, "disk-small": content.ErrDiskSmall,
 }
 
 type relayedError struct {

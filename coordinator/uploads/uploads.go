@@ -23,6 +23,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/coordinator/state"
@@ -52,11 +53,11 @@ type Config struct {
 	Log       command.Log
 	State     *state.Store
 	Disk      *content.Store
+	Files     *filestore.Service
 	Guard     *auth.Guard
 	Replica   *replica.Replica
 	Port      *peer.Port
 	MaxSize   int64  // bytes of one file
-	HasBucket bool   // files are made safe in an object store, not on a second node
 	Key       []byte // makes ids unguessable
 	WallClock func() time.Time
 	Logger    *slog.Logger
@@ -72,7 +73,6 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, here: newReceiver(cfg)}
 	cfg.Port.HandleStreams(relayProtocol, s.serveRelay)
-	cfg.Port.Handle(callRoom, cfg.Replica.FromMembers(peer.JSONHandler(s.handleRoom)))
 	return s
 }
 
@@ -104,8 +104,12 @@ func describe(record *state.Upload, progress Progress) *Upload {
 }
 
 // Begin checks the space of the user and of the disks, and creates an upload. With a key, it returns the upload that was
-// created with that key, if it still exists. The result has no Progress.
-func (s *Service) Begin(ctx context.Context, p auth.Principal, key string, size int64, metadata string) (*Upload, error) {
+// created with that key, if it still exists. The result has no Progress. following is as in Piece.
+//
+// Room is reserved only when bytes arrive, so that an upload without any blocks nobody.
+func (s *Service) Begin(
+	ctx context.Context, p auth.Principal, key string, size, following int64, metadata string,
+) (*Upload, error) {
 	if err := s.checkNew(p, size, metadata); err != nil {
 		return nil, err
 	}
@@ -116,7 +120,7 @@ func (s *Service) Begin(ctx context.Context, p auth.Principal, key string, size 
 	id := s.idFor(p, key)
 	record, err := s.find(ctx, p, id)
 	if errors.Is(err, ErrNotFound) {
-		record, err = s.create(ctx, p, record,
+		record, err = s.create(ctx, p, record, following,
 			&command.BeginUpload{Id: id, Owner: p.Owner(), Node: s.cfg.Node, Size: size, Metadata: metadata})
 	}
 	if err != nil {
@@ -151,22 +155,17 @@ func (s *Service) idFor(p auth.Principal, key string) string {
 
 // create creates an upload. useless is an older one with its id, or nil.
 func (s *Service) create(
-	ctx context.Context, p auth.Principal, useless *state.Upload, begin *command.BeginUpload,
+	ctx context.Context, p auth.Principal, useless *state.Upload, following int64, begin *command.BeginUpload,
 ) (*state.Upload, error) {
 	if useless != nil {
 		if err := s.remove(ctx, p, useless); err != nil {
 			return nil, err
 		}
 	}
-	err := s.here.room.reserve(begin.Id, begin.Owner, begin.Size, begin.Size)
-	if err == nil {
-		err = s.checkRoomForCopy(ctx, begin.Size)
+	if err := s.cfg.Files.CheckUpload(ctx, begin.Size+following); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		_, err = command.Do(ctx, s.cfg.Log, p.Command(begin))
-	}
-	if err != nil {
-		s.here.room.update(begin.Id, 0)
+	if _, err := command.Do(ctx, s.cfg.Log, p.Command(begin)); err != nil {
 		return nil, err
 	}
 	return s.find(ctx, p, begin.Id)
@@ -212,6 +211,7 @@ func (s *Service) Resume(ctx context.Context, p auth.Principal, id string) (*Upl
 // Piece is some bytes of an upload.
 type Piece struct {
 	Offset    int64
+	Following int64 // bytes of the files that the client will send after this one, for the same job; they get room too
 	Body      io.Reader
 	Checksum  string // the header Upload-Checksum of tus; "": none
 	Interrupt func() // makes a read of Body fail that waits; may be nil
@@ -222,7 +222,8 @@ func (s *Service) Append(ctx context.Context, p auth.Principal, id string, piece
 	if _, _, err := parseChecksum(piece.Checksum); err != nil {
 		return nil, err
 	}
-	u, err := s.visit(ctx, p, id, order{Action: add, Offset: piece.Offset, Checksum: piece.Checksum, Wait: MaxWait}, &piece)
+	o := order{Action: add, Offset: piece.Offset, Following: piece.Following, Checksum: piece.Checksum, Wait: MaxWait}
+	u, err := s.visit(ctx, p, id, o, &piece)
 	if err == nil && u.ExpiresUs < s.cfg.WallClock().Add(state.ResumableLife-time.Hour).UnixMicro() {
 		renew := &command.BeginUpload{Id: id, Owner: u.Owner, Node: u.Node, Size: u.Size, Metadata: u.Metadata}
 		if _, err := command.Do(ctx, s.cfg.Log, p.Command(renew)); err != nil { // the next piece tries again

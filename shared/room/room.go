@@ -13,6 +13,8 @@ import (
 const (
 	// IdleTime is how long the claim of a transfer holds without new bytes.
 	IdleTime = 15 * time.Second
+	// startTime is how long it holds before its first bytes.
+	startTime = 3 * time.Second
 	// slowestTransfer is how long a transfer may need at its present speed without counting as idle.
 	slowestTransfer = 7 * 24 * time.Hour
 	// measureGap is how long a measurement serves for writes. Each packet of an upload needs one.
@@ -119,11 +121,6 @@ func (a *Account) Transfer() *Claim { return &Claim{account: a, lapses: true} }
 
 // Claim is the room of one writer.
 type Claim struct {
-	// Holder names who has the claim; see InsteadOf. Both are set before the first use, and may be empty.
-	Holder string
-	// InsteadOf lets the claim use the room of a holder, because it writes the files for which that room was reserved.
-	InsteadOf string
-
 	account *Account
 	lapses  bool
 
@@ -144,10 +141,11 @@ func (c *Claim) Reserve(bytes int64, keep Limit) error {
 	defer c.account.mu.Unlock()
 	if err := c.shortage(bytes, keep, c.reservedByOthers()); err != nil {
 		c.set(0)
+		c.until = time.Time{}
 		return err
 	}
 	c.set(bytes)
-	c.until = time.Now().Add(IdleTime)
+	c.until = time.Now().Add(startTime)
 	return nil
 }
 
@@ -189,12 +187,14 @@ func (c *Claim) use(bytes int64, keep Limit) error {
 	return nil
 }
 
-// reservedByOthers returns the bytes that the other claims have yet to write. The caller holds mu.
+// reservedByOthers returns the bytes that the other claims have yet to write. It drops those that have lapsed from the
+// account, and their next use adds them again. The caller holds mu.
 func (c *Claim) reservedByOthers() (bytes int64) {
 	now := time.Now()
 	for other := range c.account.claims {
-		isReplaced := c.InsteadOf != "" && other.Holder == c.InsteadOf
-		if other != c && !isReplaced && other.holds(now) {
+		if !other.holds(now) {
+			delete(c.account.claims, other)
+		} else if other != c {
 			bytes += other.missing
 		}
 	}
@@ -232,6 +232,22 @@ func (c *Claim) set(missing int64) {
 	}
 }
 
+// Missing returns the bytes that the claim has yet to write.
+func (c *Claim) Missing() int64 {
+	c.account.mu.Lock()
+	defer c.account.mu.Unlock()
+	return c.missing
+}
+
+// Renew lets the claim of a transfer hold as if bytes had just arrived, unless it has lapsed.
+func (c *Claim) Renew() {
+	c.account.mu.Lock()
+	defer c.account.mu.Unlock()
+	if now := time.Now(); c.holds(now) {
+		c.until = now.Add(IdleTime)
+	}
+}
+
 // IsIdle reports whether the claim of a transfer has lapsed.
 func (c *Claim) IsIdle() bool {
 	c.account.mu.Lock()
@@ -240,4 +256,9 @@ func (c *Claim) IsIdle() bool {
 }
 
 // Release gives up the room that was not used. It can be repeated.
-func (c *Claim) Release() { c.Set(0) }
+func (c *Claim) Release() {
+	c.account.mu.Lock()
+	defer c.account.mu.Unlock()
+	c.set(0)
+	c.until = time.Time{}
+}

@@ -73,6 +73,17 @@ const (
 // SSHHandles is a global request. Its answer is how many files a connection may have open, as a decimal number.
 const SSHHandles = "handles@consort"
 
+// An agent reserves room for the outputs of an attempt by setting the size of the attempt's directory over SFTP. The
+// server's message says why that, or a write, has failed, because SFTP has no status codes for it.
+const (
+	// SmallResult is the size in bytes up to which outputs need no reservation, and may use a coordinator's reserve.
+	SmallResult = 2 << 20
+	// SFTPNoRoom begins the message for outputs that do not fit. The reason follows, for users.
+	SFTPNoRoom = "no room for the outputs: "
+	// SFTPElsewhere ends it if another coordinator may have room.
+	SFTPElsewhere = "; try another coordinator"
+)
+
 // Limits of the protocol.
 const (
 	MaxPollWait      = 50 * time.Second // how long a coordinator delays the answer to a poll that brings nothing new

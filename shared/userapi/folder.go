@@ -195,6 +195,7 @@ func (c *Client) sendMembers(ctx context.Context, f HeldFiles, missing []SweepFi
 			batch = append(batch, filelist.Entry{Path: m.SHA256, SHA256: m.SHA256, Size: m.Size})
 		} else {
 			own, before := t, sent
+			own.following = total - sent - m.Size
 			own.Progress = func(_ string, n, _ int64) { t.progress(f.Title, before+n, total) }
 			file, err := f.Open(filelist.Entry{SHA256: m.SHA256, Size: m.Size})
 			if err == nil {

@@ -53,6 +53,8 @@ type UploadOptions struct {
 	Outage time.Duration
 	// AwayFor is how long to wait for the coordinator with the first part, while others answer. Zero: 2 minutes.
 	AwayFor time.Duration
+
+	following int64 // see UploadFollowingHeader
 }
 
 func (t UploadOptions) note(format string, args ...any) {
@@ -165,7 +167,8 @@ func (s *sender) begin(ctx context.Context) error {
 		method: http.MethodPost, path: APIPrefix + "/uploads", repeatable: true, consume: s.client.decodeInto(upload),
 		header: http.Header{
 			TusHeader: {TusVersion}, KeyHeader: {s.key}, UploadMetadataHeader: {s.metadata},
-			UploadLengthHeader: {strconv.FormatInt(s.file.size, 10)},
+			UploadLengthHeader:    {strconv.FormatInt(s.file.size, 10)},
+			UploadFollowingHeader: {strconv.FormatInt(s.following, 10)},
 		},
 	})
 	if err == nil {
@@ -247,6 +250,7 @@ func (s *sender) sendPiece(ctx context.Context) error {
 		method: http.MethodPatch, path: APIPrefix + uploadPath(s.upload.ID), repeatable: true, length: length,
 		header: http.Header{
 			TusHeader: {TusVersion}, "Content-Type": {PieceType}, UploadOffsetHeader: {strconv.FormatInt(offset, 10)},
+			UploadFollowingHeader: {strconv.FormatInt(s.following, 10)},
 		},
 		body: func() io.Reader { return &pieceReader{s, offset, offset + length} },
 	})
@@ -412,10 +416,16 @@ type uploadID struct{ *strings.Reader }
 // sendLargeFiles sends the files from a size on, and returns all files with their ids in place of their content.
 func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64, t UploadOptions) ([]Upload, error) {
 	files = slices.Clone(files)
+	var large []int
 	for i, u := range files {
-		if _, isSent := u.Content.(uploadID); isSent || u.Size < from || u.IsFolder() {
-			continue
+		if _, isSent := u.Content.(uploadID); !isSent && u.Size >= from && !u.IsFolder() {
+			large = append(large, i)
+			t.following += u.Size
 		}
+	}
+	for _, i := range large {
+		u := files[i]
+		t.following -= u.Size
 		done, err := c.Upload(ctx, u, t)
 		if errors.Is(err, errNotResumable) {
 			t.note("%s is uploaded in one request, which cannot be resumed: a resumable upload would count as a new "+

@@ -14,7 +14,9 @@ const (
 	UploadLengthHeader   = "Upload-Length"
 	UploadOffsetHeader   = "Upload-Offset"
 	UploadMetadataHeader = "Upload-Metadata"
-	PieceType            = "application/offset+octet-stream"
+	// UploadFollowingHeader has the size of the files that the client uploads next, for the same job. It is not of tus.
+	UploadFollowingHeader = "Upload-Following"
+	PieceType             = "application/offset+octet-stream"
 )
 
 // Two ways to give a complete upload to an input.

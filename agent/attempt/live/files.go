@@ -119,7 +119,7 @@ func (v *View) SendSnapshot(ctx context.Context, q siteapi.JobQuestion) (siteapi
 		return siteapi.JobAnswer{}, nil
 	case errors.Is(err, ErrNotRunning), errors.Is(err, errOverPolicy), errors.Is(err, errNoRoom):
 		return siteapi.JobAnswer{}, err
-	case errors.Is(err, staging.ErrOverLimit):
+	case errors.Is(err, staging.ErrNoRoom), errors.Is(err, staging.ErrOverLimit):
 		return siteapi.JobAnswer{}, errors.New("the server has no free space for the snapshot")
 	}
 	return siteapi.JobAnswer{}, v.WithoutDetails("cannot send a snapshot", err)

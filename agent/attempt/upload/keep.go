@@ -19,7 +19,8 @@ import (
 // maxKeptResults is how many outputs of one attempt are put into the cache.
 const maxKeptResults = 1000
 
-// SendAndKeep is Send with keepResults at the same time, so that the line is not idle during the copy.
+// SendAndKeep is Send for outputs that must not be lost, so it waits for room. It runs keepResults at the same time, so
+// that the line is not idle during the copy.
 func (u *Uploader) SendAndKeep(ctx context.Context, all job.Outputs) (sent Sent, err error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -27,7 +28,7 @@ func (u *Uploader) SendAndKeep(ctx context.Context, all job.Outputs) (sent Sent,
 		return nil
 	})
 	g.Go(func() (err error) {
-		sent, err = u.Send(ctx, all)
+		sent, err = u.sendWhenRoom(ctx, all)
 		return err
 	})
 	err = g.Wait()

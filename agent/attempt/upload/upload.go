@@ -3,6 +3,7 @@
 package upload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type Uploader struct {
 	logsStored bool   // or that was tried
 	awayNode   string // could not complete the last upload
 	stall      stallMeter
+	onAccepted func() // is called when the coordinators have accepted data; may be nil
 }
 
 // Resume says that the coordinators may have files from an earlier process, or may have lost some.
@@ -55,7 +57,8 @@ type sending struct {
 	mayChange bool
 }
 
-// Send sends and seals the files. If one of them has changed although it may, the error is staging.ErrChanged.
+// Send sends and seals the files. If one of them has changed although it may, the error is staging.ErrChanged. If they
+// do not fit, it is staging.ErrNoRoom.
 func (u *Uploader) Send(ctx context.Context, all job.Outputs) (Sent, error) {
 	s := sending{Uploader: u, work: all.Dir, mayChange: all.MayChange}
 	begun, outputs := time.Now().UTC(), distinctFiles(all.Files)
@@ -73,6 +76,10 @@ func (u *Uploader) Send(ctx context.Context, all job.Outputs) (Sent, error) {
 			return Sent{}, err
 		}
 		files, err = s.pushAndSeal(ctx, outputs, false)
+	}
+	if errors.Is(err, staging.ErrNoRoom) { // that node has none of the files, so any node will do
+		u.isBegun = false
+		return Sent{}, cmp.Or(s.SaveNode(""), err)
 	}
 	if err != nil {
 		return Sent{}, err
@@ -233,6 +240,7 @@ func (s sending) pushFiles(ctx context.Context, outputs []job.Output, which []in
 			Folder: string(s.Dir), Local: filepath.Join(s.work, o.LocalPath()), Remote: o.Path, Size: o.Size,
 		})
 	}
+	up.Others = total - left
 	verb := "sent"
 	if outputs[0].Output == definition.CheckpointOutput {
 		verb = "checkpoint: sent"
@@ -244,7 +252,12 @@ func (s sending) pushFiles(ctx context.Context, outputs []job.Output, which []in
 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	up.Accepted = s.stall.reset
+	up.Accepted = func() {
+		s.stall.reset()
+		if s.onAccepted != nil {
+			s.onAccepted()
+		}
+	}
 	defer s.watchStall(ctx, stop)()
 	up.Reached = func(node string) {
 		if err := s.SaveNode(node); err != nil {

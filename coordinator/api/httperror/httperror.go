@@ -132,6 +132,7 @@ var rules = []rule{
 	{command.ErrIncomplete, http.StatusConflict, siteapi.CodeIncomplete},
 	{command.ErrTooLarge, http.StatusRequestEntityTooLarge, "too-large"},
 	{content.ErrTooLarge, http.StatusRequestEntityTooLarge, "too-large"},
+	{content.ErrDiskSmall, http.StatusRequestEntityTooLarge, "too-large"},
 	{definition.ErrTooLarge, http.StatusRequestEntityTooLarge, "too-large"},
 	{content.ErrCorrupt, http.StatusInternalServerError, "damaged"},
 	{sftpserver.ErrSealed, http.StatusConflict, "conflict"},

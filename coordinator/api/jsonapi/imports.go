@@ -113,9 +113,9 @@ func (h *Handlers) importFiles(c *fiber.Ctx) error {
 	if err := h.Imports.Allow(ctx, p); err != nil {
 		return err
 	}
-	body, err := request.Body(c, 0)
+	body, err := request.FileBody(c, 0)
 	if err != nil {
 		return err
 	}
-	return sendSaved(c, false, h.Imports.StoreFiles(ctx, p, body))
+	return sendSaved(c, false, h.Imports.StoreFiles(request.Context(c), p, body))
 }

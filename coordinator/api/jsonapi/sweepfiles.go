@@ -58,7 +58,7 @@ func readSweepFile(c *fiber.Ctx, uploads *jobs.Uploads) (content.File, error) {
 		taken, err := uploads.Take(request.Context(c), id)
 		return taken.Content, err
 	}
-	body, err := request.Body(c, uploads.MaxSize())
+	body, err := request.FileBody(c, uploads.MaxSize())
 	if err != nil {
 		return content.File{}, err
 	}
@@ -71,7 +71,7 @@ func (h *Handlers) putSweepFiles(c *fiber.Ctx, p auth.Principal, name string) er
 	}
 	uploads := h.Jobs.Uploads(p)
 	defer uploads.Release()
-	body, err := request.Body(c, maxFileBatch)
+	body, err := request.FileBody(c, maxFileBatch)
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,8 @@ func (h *Handlers) uploadRoutes() []*route.Route {
 	offset := route.Integer(userapi.UploadOffsetHeader, "bytes that have arrived")
 	progress := []route.Parameter{offset, route.Text("Upload-Expires", "when the upload expires, unless it is "+
 		"continued")}
+	following := route.Integer(userapi.UploadFollowingHeader, "size in bytes of the files that you will upload after "+
+		"this one for the same job; disk space is reserved for all of them together")
 	location := route.Text(fiber.HeaderLocation, "URL of the upload")
 	return []*route.Route{
 		route.New("OPTIONS /uploads", "describeUploads", tus(h.describeUploads), "Ask which tus features the "+
@@ -38,7 +40,7 @@ func (h *Handlers) uploadRoutes() []*route.Route {
 				"upload that still exists, the response is that upload; read it to learn its offset.").
 			Header(route.Integer(userapi.UploadLengthHeader, "size of the file in bytes").Required()).
 			Header(route.Text(userapi.UploadMetadataHeader, "filename, filetype and sha256, with their values in Base64")).
-			Header(keyHeader).
+			Header(keyHeader).Header(following).
 			Answer(route.Answer{Status: http.StatusCreated, JSON: userapi.ResumableUpload{}, Headers: []route.Parameter{location}}),
 		route.New("GET /uploads", "listUploads", h.listUploads, "List your uploads that no job uses yet").
 			With(byCursor, byLimit).Gives(userapi.UploadList{}),
@@ -49,7 +51,7 @@ func (h *Handlers) uploadRoutes() []*route.Route {
 			Answer(route.Answer{Status: http.StatusOK, JSON: userapi.ResumableUpload{}, Headers: progress}),
 		route.New("PATCH /uploads/:id", "continueUpload", tus(h.continueUpload), "Send the next bytes of an upload").
 			Note("If the connection breaks, the bytes that have arrived are kept, unless the request has a checksum.").
-			Header(offset.Required()).
+			Header(offset.Required()).Header(following).
 			Header(route.Text("Upload-Checksum", "sha256 or sha1, a space, and that hash of the body in Base64")).
 			TakesFiles(route.PieceOfFile).Answer(route.Answer{Status: http.StatusNoContent, Headers: progress}),
 		route.New("POST /uploads/:id", "overrideUploadMethod", tus(h.overrideUploadMethod),
@@ -91,6 +93,14 @@ func byteCount(c *fiber.Ctx, header string) (int64, error) {
 	return int64(n), nil
 }
 
+func followingBytes(c *fiber.Ctx) (int64, error) {
+	if c.Get(userapi.UploadFollowingHeader) == "" {
+		return 0, nil
+	}
+	n, err := byteCount(c, userapi.UploadFollowingHeader)
+	return min(n, maxPlannedSize), err
+}
+
 func hasPiece(c *fiber.Ctx) bool {
 	return jobs.MediaType(c.Get(fiber.HeaderContentType)) == userapi.PieceType
 }
@@ -110,7 +120,12 @@ func (h *Handlers) beginUpload(c *fiber.Ctx) error {
 	if request.Length(c) > 0 && !hasPiece(c) {
 		return notAPiece()
 	}
-	u, err := h.Uploads.Begin(request.Context(c), request.Principal(c), key, size, c.Get(userapi.UploadMetadataHeader))
+	following, err := followingBytes(c)
+	if err != nil {
+		return err
+	}
+	metadata := c.Get(userapi.UploadMetadataHeader)
+	u, err := h.Uploads.Begin(request.Context(c), request.Principal(c), key, size, following, metadata)
 	if err != nil {
 		return err
 	}
@@ -147,13 +162,18 @@ func (h *Handlers) continueUpload(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) appendPiece(c *fiber.Ctx, id string, offset int64) (*uploads.Upload, error) {
+	following, err := followingBytes(c)
+	if err != nil {
+		return nil, err
+	}
 	body, err := request.Body(c, 0)
 	if err != nil {
 		return nil, err
 	}
 	conn := c.Context().Conn()
 	return h.Uploads.Append(request.Context(c), request.Principal(c), id, uploads.Piece{
-		Offset: offset, Body: body, Checksum: c.Get("Upload-Checksum"), Interrupt: func() { request.CloseNow(conn) },
+		Offset: offset, Following: following, Body: body, Checksum: c.Get("Upload-Checksum"),
+		Interrupt: func() { request.CloseNow(conn) },
 	})
 }
 

@@ -36,15 +36,23 @@ func Body(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	return newBodyReader(c, stream, limit), nil
 }
 
-// bodyStream returns the body, unless the header shows that it cannot be accepted.
-func bodyStream(c *fiber.Ctx, limit int64) (io.Reader, error) {
-	ctx := c.Context()
+// checkHeader fails if the header shows that the body cannot be accepted.
+func checkHeader(c *fiber.Ctx, limit int64) error {
 	if coding := c.Get(fiber.HeaderContentEncoding); coding != "" && !strings.EqualFold(coding, "identity") {
 		c.Set(fiber.HeaderAcceptEncoding, "identity")
-		return nil, unsupported("Content-Encoding is not supported; send the body without compression")
+		return unsupported("Content-Encoding is not supported; send the body without compression")
 	}
-	if n := int64(ctx.Request.Header.ContentLength()); limit > 0 && n > limit {
-		return nil, tooLarge(limit)
+	if limit > 0 && Length(c) > limit {
+		return tooLarge(limit)
+	}
+	return nil
+}
+
+// bodyStream returns the body, unless checkHeader fails.
+func bodyStream(c *fiber.Ctx, limit int64) (io.Reader, error) {
+	ctx := c.Context()
+	if err := checkHeader(c, limit); err != nil {
+		return nil, err
 	}
 	if ctx.UserValue(TrialKey{}) != nil {
 		return nil, ErrContinue

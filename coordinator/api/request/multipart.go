@@ -65,6 +65,11 @@ func parseMultipart(c *fiber.Ctx, boundary string, limits Limits, store Store) (
 	if boundary == "" || len(boundary) > 70 { // RFC 2046, section 5.1.1
 		return nil, httperror.BadRequest("the Content-Type has no valid boundary")
 	}
+	if store != nil {
+		if err := reserve(c, 0, Length(c)); err != nil {
+			return nil, err
+		}
+	}
 	body, err := Body(c, 0)
 	if err != nil {
 		return nil, err
@@ -101,7 +106,7 @@ func multipartError(err error) error {
 	switch {
 	case errors.As(err, &own):
 		return own
-	case errors.Is(err, content.ErrTooLarge), errors.Is(err, errStore), errors.Is(err, meter.ErrBusy):
+	case errors.Is(err, content.ErrTooLarge), content.IsNoRoom(err), errors.Is(err, errStore), errors.Is(err, meter.ErrBusy):
 		return err
 	}
 	return httperror.BadRequest("the multipart form is malformed or incomplete")

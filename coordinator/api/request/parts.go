@@ -40,7 +40,7 @@ func EachPart(c *fiber.Ctx, read func(Part) error) error {
 	if err != nil || kind != fiber.MIMEMultipartForm {
 		return unsupported("send the files as multipart/form-data")
 	}
-	body, err := Body(c, MaxPartsSize)
+	body, err := spooledBody(c, MaxPartsSize)
 	if err != nil {
 		return err
 	}

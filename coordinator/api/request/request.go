@@ -46,7 +46,7 @@ type Info struct {
 
 	Announcement func() string // returns the text that all pages show, or ""; may be nil
 
-	TempDir func() (string, error) // returns the folder for spools; may be nil
+	Disk Disk // may be nil
 }
 
 type infoKey struct{}

@@ -19,6 +19,7 @@ import (
 type Spool struct {
 	file    *os.File
 	counted *meter.Meter
+	space   *content.Room // it reserves nothing ahead
 	key     cipher.Block
 	out     cipher.StreamWriter
 	size    int64
@@ -26,11 +27,11 @@ type Spool struct {
 
 // NewSpool returns an empty Spool, which the caller closes. It fails if the disk is low on space.
 func NewSpool(c *fiber.Ctx) (*Spool, error) {
-	folder := GetInfo(c).TempDir
-	if folder == nil {
+	disk := GetInfo(c).Disk
+	if disk == nil {
 		return nil, errors.ErrUnsupported
 	}
-	dir, err := folder()
+	dir, err := disk.TempDir()
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +43,7 @@ func NewSpool(c *fiber.Ctx) (*Spool, error) {
 
 	key := make([]byte, 16)
 	rand.Read(key)
-	s := &Spool{file: file, counted: Meter(c)}
+	s := &Spool{file: file, counted: Meter(c), space: disk.NewReservation(content.Ordinary).Room}
 	s.key, _ = aes.NewCipher(key) // fails only for other lengths
 	s.out = cipher.StreamWriter{S: s.newStream(), W: file}
 	return s, nil
@@ -53,6 +54,9 @@ func (s *Spool) newStream() cipher.Stream { return cipher.NewCTR(s.key, make([]b
 // Write counts p with the meter of the request, and appends it.
 func (s *Spool) Write(p []byte) (int, error) {
 	if err := s.counted.TakeDisk(len(p)); err != nil {
+		return 0, err
+	}
+	if err := s.space.Use(len(p)); err != nil {
 		return 0, err
 	}
 	n, err := s.out.Write(p)

@@ -19,9 +19,14 @@ type fetch struct {
 	failed failures
 }
 
-// keep returns when files are checked and durable on this node's disk. It fetches those that are not there, first from
-// the node source, which is "" in a repair.
-func (s *Store) keep(ctx context.Context, sums []string, source string) failures {
+// origin says for whom files are fetched. It is zero in a repair.
+type origin struct {
+	node string // is asked first
+	kind content.Kind
+}
+
+// keep returns when files are checked and durable on this node's disk. It fetches those that are not there.
+func (s *Store) keep(ctx context.Context, sums []string, source origin) failures {
 	failed := failures{}
 	for i, f := range s.joinFetches(sums, source) {
 		select {
@@ -39,7 +44,7 @@ func (s *Store) keep(ctx context.Context, sums []string, source string) failures
 }
 
 // joinFetches returns the fetch of each file. It begins one for the files that have none.
-func (s *Store) joinFetches(sums []string, source string) (joined []*fetch) {
+func (s *Store) joinFetches(sums []string, source origin) (joined []*fetch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := &fetch{done: make(chan struct{})}
@@ -72,24 +77,24 @@ func (s *Store) stopFetches() {
 	s.fetching.Wait()
 }
 
-func (s *Store) renewOrFetch(ctx context.Context, sums []string, source string) failures {
+func (s *Store) renewOrFetch(ctx context.Context, sums []string, source origin) failures {
 	lacking := failures{}
 	for _, sum := range sums {
 		if err := s.cfg.Disk.Renew(ctx, sum); err != nil {
 			lacking[sum] = err
 		}
 	}
-	for _, m := range s.order(sums[0], s.cfg.Replica.Others(), source) {
+	for _, m := range s.order(sums[0], s.cfg.Replica.Others(), source.node) {
 		if len(lacking) == 0 {
 			break
 		}
-		if err := s.fetchFrom(ctx, m, lacking); err != nil {
+		if err := s.fetchFrom(ctx, m, lacking, source); err != nil {
 			for sum := range lacking {
 				lacking[sum] = err
 			}
 		}
 	}
-	if source == "" {
+	if source.node == "" {
 		failpoint.Here("files-mid-repair")
 	}
 	if err := s.cfg.Disk.SyncFolders(sums); err != nil {
@@ -101,10 +106,7 @@ func (s *Store) renewOrFetch(ctx context.Context, sums []string, source string) 
 }
 
 // fetchFrom stores the lacking files that a node has, and deletes them from lacking.
-func (s *Store) fetchFrom(ctx context.Context, m replica.Member, lacking failures) error {
-	if err := s.cfg.Disk.CheckSoftLimit(); err != nil {
-		return err
-	}
+func (s *Store) fetchFrom(ctx context.Context, m replica.Member, lacking failures, source origin) error {
 	sums := slices.Sorted(maps.Keys(lacking))
 	d, err := s.beginDownload(ctx, m, wish{Sums: sums})
 	if err != nil {
@@ -113,7 +115,7 @@ func (s *Store) fetchFrom(ctx context.Context, m replica.Member, lacking failure
 	defer d.Close()
 	defer context.AfterFunc(ctx, func() { d.Close() })()
 
-	copies, broken := s.receive(ctx, d, sums)
+	copies, broken := s.receive(ctx, d, sums, source)
 	if err := s.cfg.Disk.StoreCopies(slices.Collect(maps.Values(copies))); err != nil {
 		return err
 	}
@@ -122,13 +124,14 @@ func (s *Store) fetchFrom(ctx context.Context, m replica.Member, lacking failure
 }
 
 // receive returns the intact files of a download by their SHA-256, also if it breaks off.
-func (s *Store) receive(ctx context.Context, d *download, sums []string) (map[string]*content.Copy, error) {
+func (s *Store) receive(ctx context.Context, d *download, sums []string, source origin) (map[string]*content.Copy, error) {
 	copies := map[string]*content.Copy{}
 	for _, sum := range sums {
 		var c *content.Copy
 		size, err := d.next()
 		if err == nil {
-			c, err = s.cfg.Disk.ReceiveCopy(ctx, d, content.File{SHA256: sum, Size: size})
+			s.held.giveToCopy(source.node, size)
+			c, err = s.cfg.Disk.ReceiveCopy(ctx, d, content.File{SHA256: sum, Size: size}, source.kind)
 		}
 		if err == nil {
 			copies[sum] = c

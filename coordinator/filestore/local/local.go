@@ -46,6 +46,7 @@ type Config struct {
 type Store struct {
 	cfg     Config
 	silence silence
+	held    heldRooms
 	release atomic.Pointer[release] // nil unless a Release is unfinished
 
 	// Fetches continue when their callers give up, so that a large file arrives although requests have time limits.
@@ -59,9 +60,12 @@ type Store struct {
 // New returns a Store, which answers the other members.
 func New(cfg Config) *Store {
 	s := &Store{cfg: cfg, fetches: map[string]*fetch{}}
+	s.held.byKey = map[string]*heldRoom{}
 	s.life, s.endLife = context.WithCancel(context.Background())
 	cfg.Port.Handle(callSizes, cfg.Replica.FromMembers(peer.JSONHandler(s.handleSizes)))
-	cfg.Port.Handle(callKeep, cfg.Replica.FromMembers(peer.JSONHandler(s.handleKeep)))
+	cfg.Port.Handle(callKeep, cfg.Replica.FromMembers(peer.JSONHandler(s.keeper(content.Ordinary))))
+	cfg.Port.Handle(callKeepEssential, cfg.Replica.FromMembers(peer.JSONHandler(s.keeper(content.Essential))))
+	cfg.Port.Handle(callRoom, cfg.Replica.FromMembers(peer.JSONHandler(s.handleRoom)))
 	cfg.Port.HandleStreams(filesProtocol, s.handleDownload)
 	return s
 }

@@ -19,6 +19,8 @@ import (
 const (
 	callSizes = "files/sizes" // for each SHA-256, the size of the file on the node's disk
 	callKeep  = "files/keep"  // answers when the node has checked the files on its disk
+	// callKeepEssential is callKeep for files that may take the disk below its soft limit.
+	callKeepEssential = "files/keep-essential"
 	// With filesProtocol the caller sends a wish. For each file it gets the size in 8 bytes, and then the bytes.
 	filesProtocol = "consort-files/1"
 	absent        = -1 // the size of a file that is missing or damaged
@@ -85,27 +87,38 @@ func (s *Store) limitWait(ctx context.Context, m replica.Member, limit time.Dura
 	}
 }
 
-func (s *Store) handleKeep(ctx context.Context, caller string, sums []string) (struct{}, error) {
-	for _, err := range s.keep(ctx, sums, caller) {
-		if errors.Is(err, content.ErrDiskLow) {
-			err = errFull
+// keeper returns the handler that keeps files of a kind.
+func (s *Store) keeper(kind content.Kind) func(context.Context, string, []string) (struct{}, error) {
+	return func(ctx context.Context, caller string, sums []string) (struct{}, error) {
+		for _, err := range s.keep(ctx, sums, origin{caller, kind}) {
+			if content.IsNoRoom(err) {
+				err = errFull
+			}
+			return struct{}{}, err
 		}
-		return struct{}{}, err
+		return struct{}{}, nil
 	}
-	return struct{}{}, nil
 }
 
 // askToKeep returns when a node has files, however long that takes. If the node is silent, other calls to it run out of
 // time, which breaks the connection of this one too.
-func (s *Store) askToKeep(ctx context.Context, m replica.Member, sums []string) error {
+func (s *Store) askToKeep(ctx context.Context, m replica.Member, sums []string, kind content.Kind) error {
 	if m.ID == s.cfg.Node {
-		_, err := s.handleKeep(ctx, m.ID, sums)
+		_, err := s.keeper(kind)(ctx, m.ID, sums)
 		return err
 	}
+	err := s.callToKeep(ctx, m, callKeep, sums)
+	if errors.Is(err, errFull) && kind == content.Essential {
+		return s.callToKeep(ctx, m, callKeepEssential, sums)
+	}
+	return err
+}
+
+func (s *Store) callToKeep(ctx context.Context, m replica.Member, name string, sums []string) error {
 	for {
 		begun := time.Now()
 		call, cancel := context.WithTimeout(ctx, keepTimeout)
-		_, err := peer.CallJSON[struct{}](call, s.cfg.Port, m.At(), callKeep, sums)
+		_, err := peer.CallJSON[struct{}](call, s.cfg.Port, m.At(), name, sums)
 		cancel()
 		if err == nil || errors.Is(err, peer.ErrUnreachable) || time.Since(begun) < keepTimeout/2 {
 			return err

@@ -63,9 +63,9 @@ func (s *Store) Release(ctx context.Context, node string) error {
 			}
 		}
 		if !isSilent {
-			return s.carryOut(ctx, p, SafeCopies, r.markChecked)
+			return s.carryOut(ctx, p, SafeCopies, content.Ordinary, r.markChecked)
 		}
-		if err := s.carryOut(ctx, p, 1, r.markChecked); err != nil {
+		if err := s.carryOut(ctx, p, 1, content.Ordinary, r.markChecked); err != nil {
 			return fmt.Errorf("the node does not answer, and no other node has an intact copy of some files: %w", err)
 		}
 		return nil

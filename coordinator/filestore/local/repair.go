@@ -80,7 +80,11 @@ func (s *Store) repair(ctx context.Context, sums []string, later *filestore.Hint
 		if _, err := s.cfg.Disk.Stat(sum); err == nil {
 			continue
 		}
-		if file, used := s.cfg.Records.Used(sum); used && s.owns(sum, voters) {
+		if file, used := s.cfg.Records.Used(sum); !used || !s.owns(sum, voters) {
+			continue
+		} else if s.cfg.Disk.CheckRoom(max(1, file.Size)) != nil { // so that it holds up no smaller file
+			later.Add(sum)
+		} else {
 			lacking = append(lacking, file)
 		}
 	}
@@ -88,7 +92,7 @@ func (s *Store) repair(ctx context.Context, sums []string, later *filestore.Hint
 		if ctx.Err() != nil {
 			return
 		}
-		for sum, err := range s.keep(ctx, sumsOf(batch), "") {
+		for sum, err := range s.keep(ctx, sumsOf(batch), origin{}) {
 			s.cfg.Logger.Debug("cannot copy a missing file from another node; will try again", "file", sum, "error", err)
 			later.Add(sum)
 		}
@@ -115,7 +119,7 @@ func (s *Store) removeSurplus(ctx context.Context, files []content.File, voters 
 	}
 	for m, owned := range byOwner {
 		for _, batch := range batches(owned) {
-			if sums := sumsOf(batch); s.askToKeep(ctx, m, sums) != nil {
+			if sums := sumsOf(batch); s.askToKeep(ctx, m, sums, content.Ordinary) != nil {
 				surplus = slices.DeleteFunc(surplus, func(sum string) bool { return slices.Contains(sums, sum) })
 			}
 		}

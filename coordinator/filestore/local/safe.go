@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/filestore"
 	"consort/coordinator/replica"
+	"consort/shared/siteapi"
 )
 
 const (
@@ -45,7 +46,20 @@ func (s *Store) MakeSafe(ctx context.Context, files []content.File) error {
 			}
 		}
 	}
-	return s.carryOut(ctx, p, SafeCopies, func([]content.File) {})
+	return s.carryOut(ctx, p, SafeCopies, kindOf(ctx, files), func([]content.File) {})
+}
+
+// kindOf returns which limit applies to the copies of new files: the one that applied to the files themselves.
+func kindOf(ctx context.Context, files []content.File) content.Kind {
+	var bytes int64
+	for _, f := range files {
+		bytes += f.Size
+	}
+	arrivedIn := content.RoomOf(ctx)
+	if arrivedIn == nil && bytes <= siteapi.SmallResult || arrivedIn != nil && arrivedIn.IsEssential() {
+		return content.Essential
+	}
+	return content.Ordinary
 }
 
 // plan has groups of files for which the same nodes are asked first.
@@ -65,13 +79,13 @@ func (p plan) add(file content.File, nodes []replica.Member) {
 }
 
 // carryOut lets a number of nodes keep each file. It calls kept for the files that they have checked.
-func (s *Store) carryOut(ctx context.Context, p plan, copies int, kept func([]content.File)) error {
+func (s *Store) carryOut(ctx context.Context, p plan, copies int, kind content.Kind, kept func([]content.File)) error {
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(parallelBatches)
 	for _, g := range p {
 		for _, batch := range batches(g.files) {
 			work.Go(func() error {
-				err := s.keepOn(ctx, batch, g.nodes, copies)
+				err := s.keepOn(ctx, batch, g.nodes, copies, kind)
 				if err == nil {
 					kept(batch)
 				}
@@ -84,7 +98,9 @@ func (s *Store) carryOut(ctx context.Context, p plan, copies int, kept func([]co
 
 // keepOn returns when a number of the nodes keep files, or all if there are fewer. It asks the next node if one fails
 // or is slow.
-func (s *Store) keepOn(ctx context.Context, files []content.File, nodes []replica.Member, copies int) error {
+func (s *Store) keepOn(
+	ctx context.Context, files []content.File, nodes []replica.Member, copies int, kind content.Kind,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	needed, patience := min(copies, max(1, len(nodes))), expectedTime(files)
@@ -97,7 +113,7 @@ func (s *Store) keepOn(ctx context.Context, files []content.File, nodes []replic
 		nodes, waiting = nodes[1:], waiting+1
 		go func() {
 			defer time.AfterFunc(patience, func() { s.silence.markSlow(m.ID) }).Stop()
-			answers <- s.askToKeep(ctx, m, sumsOf(files))
+			answers <- s.askToKeep(ctx, m, sumsOf(files), kind)
 		}()
 	}
 	for range needed {

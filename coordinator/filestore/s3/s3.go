@@ -119,3 +119,6 @@ func isMissing(err error) bool { return minio.ToErrorResponse(err).Code == minio
 
 // version differs after an object was written again. Only lists have fractions of a second.
 func version(o minio.ObjectInfo) string { return fmt.Sprint(o.LastModified.Unix(), " ", o.ETag) }
+
+// Copies implements filestore.Store.
+func (s *Store) Copies() filestore.Copies { return filestore.NoCopies{} }

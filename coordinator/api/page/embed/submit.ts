@@ -10,8 +10,8 @@ export async function submitJob(
   note: (text: string) => void,
   progress: (sent: number, total: number) => void,
 ): Promise<Response> {
-  const send = (file: File): Promise<File> =>
-    sendResumably(server + "/api/v1/uploads", file, {
+  const send = (file: File, following: number): Promise<File> =>
+    sendResumably(server + "/api/v1/uploads", file, following, {
       signal, headers: loginHeaders(), note, activity: note, progress: (sent) => progress(sent, file.size),
     });
   const body = await withUploads(form, resumableFrom, send);

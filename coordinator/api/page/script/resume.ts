@@ -46,9 +46,10 @@ class Problem extends Error {
 /**
  * sendResumably returns what a form must send in place of a large file: the id of its upload. It continues an earlier
  * upload of the same file, and retries until it is cancelled. If the server takes no such upload, it returns the file.
+ * following is the size of the files that are sent next, for which the server reserves room too.
  */
-export async function sendResumably(address: string, file: File, watcher: Watcher): Promise<File> {
-  const sender = new Sender(address, file, watcher);
+export async function sendResumably(address: string, file: File, following: number, watcher: Watcher): Promise<File> {
+  const sender = new Sender(address, file, following, watcher);
   try {
     await sender.begin();
   } catch (error) {
@@ -69,11 +70,18 @@ export async function sendResumably(address: string, file: File, watcher: Watche
 export const needsPieces = (status: number, bytes: number): boolean => [0, 413].includes(status) && bytes > smallestPiece;
 
 /** withUploads returns a form whose files from a size on are replaced by what send makes of them. */
-export async function withUploads(form: FormData, from: number, send: (file: File) => Promise<File>): Promise<FormData> {
+export async function withUploads(
+  form: FormData,
+  from: number,
+  send: (file: File, following: number) => Promise<File>,
+): Promise<FormData> {
+  const isLarge = (value: FormDataEntryValue): value is File =>
+    typeof value !== "string" && value.size >= from && value.type !== uploadType;
+  let following = [...form.values()].filter(isLarge).reduce((sum, file) => sum + file.size, 0);
   const rest = new FormData();
   for (const [name, value] of form) {
-    const stays = typeof value === "string" || value.size < from || value.type === uploadType;
-    rest.append(name, stays ? value : await send(value));
+    if (isLarge(value)) following -= value.size;
+    rest.append(name, isLarge(value) ? await send(value, following) : value);
   }
   return rest;
 }
@@ -91,6 +99,7 @@ class Sender {
   constructor(
     private readonly address: string,
     private readonly file: File,
+    private readonly following: number,
     private readonly watcher: Watcher,
   ) {}
 
@@ -102,6 +111,7 @@ class Sender {
     const answer = await this.request("POST", this.address, {
       "Idempotency-Key": await sha256(new Blob(sample), this.watcher.signal, () => null),
       "Upload-Length": String(file.size),
+      "Upload-Following": String(this.following),
       "Upload-Metadata": `filename ${base64(file.name)},filetype ${base64(file.type)}`,
     });
     this.url = `${this.address}/${(JSON.parse(answer) as Upload).id}`;
@@ -157,6 +167,7 @@ class Sender {
     const headers = {
       "Content-Type": "application/offset+octet-stream",
       "Upload-Offset": String(upload.offset),
+      "Upload-Following": String(this.following),
       ...(this.method === "POST" && { "X-HTTP-Method-Override": "PATCH" }),
     };
     this.hasSent = true;

@@ -26,7 +26,7 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
   let from = resumableFrom;
   let isSent = false;
   const send = async () => {
-    body = await withUploads(body, from, (file) => sendFile(form, file, status, cancelled.signal));
+    body = await withUploads(body, from, (file, following) => sendFile(form, file, following, status, cancelled.signal));
     if (cancelled.signal.aborted) return;
     request.open("POST", form.action);
     request.setRequestHeader("Accept", "text/html");
@@ -69,13 +69,15 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
 async function sendFile(
   form: HTMLFormElement,
   file: File,
+  following: number,
   status: ReturnType<typeof showProgress>,
   signal: AbortSignal,
 ): Promise<File> {
   const progress = (sent: number) => status.update(file.name, sent, file.size);
   rememberUnfinished(form, file.name);
   try {
-    return await sendResumably(form.dataset.check!.replace(/\/check$/, ""), file, { ...status, signal, progress });
+    const address = form.dataset.check!.replace(/\/check$/, "");
+    return await sendResumably(address, file, following, { ...status, signal, progress });
   } finally {
     rememberUnfinished(form, "");
   }

@@ -34,16 +34,16 @@ def missing(connection: Connection, holder: str, files: Files) -> Files:
     return lacking
 
 
-def _send_resumably(connection: Connection, holder: str, sha256: str, content: Content, advance: _Advance) -> bool:
+def _send_resumably(
+    connection: Connection, holder: str, sha256: str, content: Content, advance: _Advance, following: int = 0
+) -> bool:
     name = sha256 if isinstance(content.source, bytes) else content.source.name
-    if sent_as := _resume.send(connection, name, _KIND, content, advance):
+    if sent_as := _resume.send(connection, name, _KIND, content, advance, following):
         connection.send("PUT", path("sweeps", holder, "files", sha256), read_body, params={"upload": sent_as})
     return bool(sent_as)
 
 
 def _send_file(connection: Connection, holder: str, sha256: str, content: Content, advance: _Advance) -> None:
-    if content.size >= _resume.RESUMABLE_FROM and _send_resumably(connection, holder, sha256, content, advance):
-        return
     try:
         target = path("sweeps", holder, "files", sha256)
         connection.send("PUT", target, read_body, data=content, headers={"Content-Type": _KIND})
@@ -57,8 +57,12 @@ def _send_file(connection: Connection, holder: str, sha256: str, content: Conten
 def _send_large(connection: Connection, holder: str, files: Files, meter: Meter) -> Files:
     """Return the files that are left. The others are sent in this thread, so that Ctrl-C ends them."""
     small = {sha256: content for sha256, content in files.items() if content.size < _resume.RESUMABLE_FROM}
+    following = sum(map(len, files.values()))
     for sha256, content in files.items():
-        if sha256 not in small:
+        if sha256 in small:
+            continue
+        following -= content.size
+        if not _send_resumably(connection, holder, sha256, content, meter.add, following):
             _send_file(connection, holder, sha256, content, meter.add)
     return small
 

@@ -26,12 +26,16 @@ _MAX_BEGINNINGS = 4
 _TUS = {"Tus-Resumable": "1.0.0"}
 
 
-def send(connection: Connection, name: str, kind: str, content: Content, advance: Callable[[int], None]) -> str | None:
+def send(
+    connection: Connection, name: str, kind: str, content: Content, advance: Callable[[int], None], following: int
+) -> str | None:
     """Return the id of a complete upload of a file, or None if the file must be sent in one request.
 
     An earlier upload of the same file is continued. `advance` gets each change of the bytes that are sent.
+    `following` is the size of the job's files that are sent next, for which the server reserves room too.
     """
     sender = _Sender(connection, name, kind, content, advance)
+    sender.headers["Upload-Following"] = str(following)
     try:
         sender.begin()
     except Refused as error:
@@ -116,6 +120,7 @@ class _Sender:
         self._key = content.fingerprint(name)
         metadata = {"filename": name, "filetype": kind}
         self._metadata = ",".join(f"{key} {base64.b64encode(text.encode()).decode()}" for key, text in metadata.items())
+        self.headers = dict(_TUS)
         self._id = ""
         self._upload: Json = {}  # empty: its offset must be read
         self._digest, self._hashed = hashlib.sha256(), 0
@@ -126,7 +131,7 @@ class _Sender:
 
     def begin(self) -> None:
         headers = {
-            **_TUS,
+            **self.headers,
             "Idempotency-Key": self._key,
             "Upload-Length": str(self._content.size),
             "Upload-Metadata": self._metadata,
@@ -193,7 +198,7 @@ class _Sender:
                 yield chunk
                 self._show(self._shown + len(chunk))
 
-        headers = {**_TUS, "Content-Type": "application/offset+octet-stream", "Upload-Offset": str(offset)}
+        headers = {**self.headers, "Content-Type": "application/offset+octet-stream", "Upload-Offset": str(offset)}
         self._piece = min(_FIRST_PIECE, self._piece_limit)  # small after an error, so that a refusal can be read
         try:
             target, body = path("uploads", self._id), _Piece(length, chunks)

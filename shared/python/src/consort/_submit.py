@@ -26,7 +26,7 @@ def submit_job(connection: Connection, request: Json, values: dict[str, list[Ite
     if uploads:
         if len(Multipart(request, uploads)) >= _CHECKED_SIZE:
             _check_sizes(connection, request["definition"], uploads)
-        uploads = [(name, _send_from(_resume.RESUMABLE_FROM, connection, upload)) for name, upload in uploads]
+        uploads = _send_from(_resume.RESUMABLE_FROM, connection, uploads)
         job = _post_with_folders(connection, request, uploads)
     else:
         job = connection.post(path("jobs"), request, headers=new_key())
@@ -68,17 +68,24 @@ def _post_form(connection: Connection, request: Json, uploads: list[tuple[str, U
     except (Refused, Unreachable) as error:
         if not _resume.needs_pieces(error, len(body)):
             raise
-    body = Multipart(request, [(name, _send_from(1, connection, upload)) for name, upload in uploads])
+    body = Multipart(request, _send_from(1, connection, uploads))
     headers = {**key, "Content-Type": body.content_type}
     return _resume.send_any_size(connection, "POST", path("jobs"), body, body.request_size, headers=headers)
 
 
-def _send_from(size: int, connection: Connection, upload: Upload) -> Upload:
-    if upload.content is None or upload.sent_as or upload.size < size:
-        return upload
-    with Meter(upload.name, upload.size) as meter:
-        sent_as = _resume.send(connection, upload.name, content_type(upload), upload.content, meter.add)
-    return dataclasses.replace(upload, sent_as=sent_as or "")
+def _send_from(size: int, connection: Connection, uploads: list[tuple[str, Upload]]) -> list[tuple[str, Upload]]:
+    """Send the files from a size on as resumable uploads."""
+    uploads = list(uploads)
+    unsent = {i: u.content for i, (_, u) in enumerate(uploads) if u.content is not None and not u.sent_as}
+    large = {i: content for i, content in unsent.items() if content.size >= size}
+    following = sum(map(len, large.values()))
+    for i, content in large.items():
+        name, upload = uploads[i]
+        following -= content.size
+        with Meter(upload.name, upload.size) as meter:
+            sent_as = _resume.send(connection, upload.name, content_type(upload), content, meter.add, following)
+        uploads[i] = name, dataclasses.replace(upload, sent_as=sent_as or "")
+    return uploads
 
 
 class _Metered:
