@@ -29,6 +29,7 @@ import (
 
 	"consort/coordinator/accounts"
 	"consort/coordinator/api/page"
+	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/shared/config"
 	"consort/shared/meter"

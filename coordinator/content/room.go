@@ -14,15 +14,15 @@ import (
 // SpaceLimits are the two limits for free disk space. Only logs and small results take the disk below Soft. Below Hard
 // nothing is written at all.
 type SpaceLimits struct {
-	Soft room.Limit // default: 10 % or 5 GiB
-	Hard room.Limit // default: 3 % or 1 GiB
+	Soft room.Limit // default: 10 % or 5 GiB, and at least enough to start the node again
+	Hard room.Limit // default: 3 % or 1 GiB, and at least enough to keep the node from stopping
 	// Statfs returns the free and the total bytes of the file system at a path. Default: room.Measure.
 	Statfs func(path string) (free, total int64, err error)
 }
 
 func (l SpaceLimits) withDefaults() SpaceLimits {
-	l.Soft = cmp.Or(l.Soft, room.Limit{Fraction: 0.10, Bytes: 5 << 30})
-	l.Hard = cmp.Or(l.Hard, room.Limit{Fraction: 0.03, Bytes: 1 << 30})
+	l.Soft = cmp.Or(l.Soft, room.Limit{Fraction: 0.10, Bytes: 5 << 30, AtLeast: 128 << 20})
+	l.Hard = cmp.Or(l.Hard, room.Limit{Fraction: 0.03, Bytes: 1 << 30, AtLeast: 64 << 20})
 	return l
 }
 

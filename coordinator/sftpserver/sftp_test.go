@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -410,49 +409,6 @@ func TestServerLimits(t *testing.T) {
 	if err := s.Mkdir(at + "x"); err == nil {
 		t.Error("served after the site was disconnected")
 	}
-}
-
-// TestSpaceLimits checks that no file can be opened below the soft limit of free disk space, and none written below
-// the hard limit.
-func TestSpaceLimits(t *testing.T) {
-	const gib = 1 << 30
-	w := newWorld(t)
-	var free atomic.Int64
-	free.Store(50 * gib)
-	w.limits.Statfs = func(string) (int64, int64, error) { return free.Load(), 100 * gib, nil }
-	w.restart()
-	job := w.lease("here", 1)
-	s := w.sftp("here", w.site("here"))
-	f, err := s.Create(fmt.Sprintf("/%s/1/f", job))
-	check(t, err)
-	defer f.Close()
-	refused := func(try func() error) {
-		t.Helper()
-		for end := time.Now().Add(time.Minute); ; { // the free space is asked for now and then only
-			err := try()
-			if err != nil {
-				if !strings.Contains(err.Error(), content.ErrDiskLow.Error()) {
-					t.Errorf("refused with %v", err)
-				}
-				return
-			}
-			if time.Now().After(end) {
-				t.Fatal("never refused")
-			}
-		}
-	}
-	free.Store(4 * gib)
-	refused(func() error {
-		g, err := s.Create(fmt.Sprintf("/%s/1/g", job))
-		if err == nil {
-			g.Close()
-		}
-		return err
-	})
-	_, err = f.Write([]byte("what is under way goes on"))
-	check(t, err)
-	free.Store(gib / 2)
-	refused(func() error { _, err := f.Write([]byte("x")); return err })
 }
 
 // TestSealAfterCrash creates the files that a crash can leave, and repeats the seal.

@@ -24,6 +24,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/testenv"
+	"consort/shared/room"
 	"consort/shared/userapi"
 )
 
@@ -241,9 +242,8 @@ func TestDiskAndOperatorLimit(t *testing.T) {
 	u := alice(t, coordtest.New(t, coordtest.WithPeers, withFreeSpace(&free), limit))
 	u.want(413, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(201<<30))
 	u.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(96<<30))
-	upload := u.begin(60 << 30)
-	u.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(60<<30))
-	u.want(204, "DELETE", upload, "")
+	u.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(60<<30), "Upload-Following", fmt.Sprint(60<<30))
+	u.want(413, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(60<<30), "Upload-Following", fmt.Sprint(1<<40))
 
 	u.AddNode(withFreeSpace(&ofOther))
 	if text := u.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(80<<30)).Text(); !strings.Contains(text, "second") {
@@ -252,29 +252,30 @@ func TestDiskAndOperatorLimit(t *testing.T) {
 	u.begin(60 << 30)
 }
 
-// TestNobodyReservesTheWholeDisk has room for 1000 bytes.
-func TestNobodyReservesTheWholeDisk(t *testing.T) {
-	var free atomic.Int64
-	free.Store(5<<30 + 1000)
-	n := coordtest.New(t, withFreeSpace(&free))
-	bob, guest := user{n, t, coordtest.Bob}, user{n, t, ""}
-	fits := func(u user, size int) { u.want(204, "DELETE", u.begin(size), "") }
+// TestOnlyArrivingUploadsHoldRoom has room for 1000 bytes.
+func TestOnlyArrivingUploadsHoldRoom(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		var free atomic.Int64
+		free.Store(5<<30 + 1000)
+		n := coordtest.New(t, coordtest.InMemory, withFreeSpace(&free))
+		ada, bob := alice(t, n), user{n, t, coordtest.Bob}
+		first := ada.begin(400)
+		waiting := bob.begin(1000)
 
-	guest.begin(1000)
-	large := alice(t, n).begin(1000)
-	fits(guest, 1000)
-	waiting := bob.begin(1000)
+		ada.patch(204, first, 0, "a", "Upload-Following", "500")
+		free.Add(-1)
+		bob.patch(503, waiting, 0, "b")
+		bob.want(503, "POST", uploadsPath, "", "Upload-Length", "101")
+		bob.want(204, "DELETE", bob.begin(100), "")
 
-	alice(t, n).patch(204, large, 0, "a") // this keeps 100 bytes
-	bob.patch(503, waiting, 0, "a")
-	bob.want(204, "DELETE", waiting, "")
-	bob.want(503, "POST", uploadsPath, "", "Upload-Length", "901")
-	fits(bob, 900)
-
-	alice(t, n).patch(204, large, 1, strings.Repeat("a", 20))
-	bob.want(503, "POST", uploadsPath, "", "Upload-Length", "501")
-	bob.patch(204, bob.begin(500), 0, strings.Repeat("b", 20))
-	alice(t, n).patch(204, large, 21, strings.Repeat("a", 979))
+		time.Sleep(room.IdleTime)
+		later := bob.begin(999)
+		bob.patch(204, later, 0, "b")
+		free.Add(-1)
+		ada.patch(503, first, 1, "a")
+		bob.want(204, "DELETE", later, "")
+		ada.patch(204, first, 1, strings.Repeat("a", 399))
+	})
 }
 
 func TestExpiry(t *testing.T) {

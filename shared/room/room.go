@@ -30,10 +30,13 @@ type Disk struct{ Free, Size int64 }
 type Limit struct {
 	Fraction float64 // 0 to 1
 	Bytes    int64
+	AtLeast  int64 // bytes, even on the smallest disk
 }
 
 // On returns the limit in bytes for a disk.
-func (l Limit) On(d Disk) int64 { return min(l.Bytes, int64(l.Fraction*float64(d.Size))) }
+func (l Limit) On(d Disk) int64 {
+	return max(l.AtLeast, min(l.Bytes, int64(l.Fraction*float64(d.Size))))
+}
 
 // OnDisk returns how much room a file of a size takes.
 func OnDisk(size int64) int64 { return max(size, size+block-1) / block * block }
@@ -208,7 +211,7 @@ func (c *Claim) shortage(bytes int64, keep Limit, others int64) error {
 	if disk.Size == 0 || bytes <= max(0, spare) {
 		return nil
 	}
-	capacity := disk.Size - keep.On(disk)
+	capacity := max(0, disk.Size-keep.On(disk))
 	if bytes > capacity-c.written {
 		return &Shortage{Needed: max(bytes, bytes+c.written), Capacity: capacity, Never: true}
 	}

@@ -33,7 +33,8 @@ type clusterNode struct {
 	*process
 	config, data  string
 	farURL        string
-	peer, metrics string // addresses
+	peer, metrics string   // addresses
+	enter         []string // beginning of its command line
 }
 
 const (
@@ -41,7 +42,8 @@ const (
 	agentMetrics = "agent.prom" // in the folder of each agent
 )
 
-func newClusterWorld(t *testing.T) *clusterWorld {
+// newClusterWorld calls prepare for each node before it starts.
+func newClusterWorld(t *testing.T, prepare ...func(*clusterNode)) *clusterWorld {
 	base := newWorld(t)
 	base.token = operatorToken
 	base.addDefinitions(t, "testdata/history")
@@ -66,6 +68,9 @@ metrics = %q
 token = [{ name = "operator", sha256 = %q, operator = true }]
 cluster = { peer = %q, url = %q }
 `, n.data, http, sftp, farSFTP, n.metrics, auth.HashToken(operatorToken), n.peer, n.farURL))
+		for _, change := range prepare {
+			change(n)
+		}
 		if i == 0 {
 			base.url = "http://" + http
 		}
@@ -85,7 +90,7 @@ func (w *clusterWorld) formCluster() {
 
 func (w *clusterWorld) startNode(i int, flags ...string) {
 	n := &w.nodes[i]
-	n.process = launch(w.T, "", append([]string{programs(w.T).Consort, "coordinator", "--config", n.config}, flags...)...)
+	n.process = launch(w.T, "", slices.Concat(n.enter, []string{programs(w.T).Consort, "coordinator", "--config", n.config}, flags)...)
 	n.waitReady()
 }
 
