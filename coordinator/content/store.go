@@ -171,6 +171,9 @@ func (s *Store) TempDir() (string, error) { return s.tmpDir(), s.CheckRoom(1) }
 
 // writeTemporary returns an open file with the bytes of r.
 func (s *Store) writeTemporary(ctx context.Context, r io.Reader, limit int64) (*os.File, *Hasher, error) {
+	if _, err := s.account.Disk(); err != nil { // the folder is lost
+		return nil, nil, err
+	}
 	f, err := os.CreateTemp(s.tmpDir(), "put-")
 	if err != nil {
 		return nil, nil, DiskError("open a temporary file", err)

@@ -143,13 +143,13 @@ func TestFullNodes(t *testing.T) {
 			w.t.Errorf("remove the node with the second copies: %v", err)
 		}
 
-		site, output := w.nodes[0].AddSite("brest"), coordtest.MainOutput("a result")
+		site, output := w.nodes[0].AddSite("brest"), coordtest.MainOutput(strings.Repeat("x", siteapi.SmallResult+1))
 		w.nodes[0].Create("trial", "PHASE", "RUN")
 		attempt := site.TakeLease()
 		attempt.PushOutputs(output)
 		setFull[1](true)
 		w.wantBusy(w.tryUpload(0, random(10)))
-		seal := siteapi.SealRequest{Files: []siteapi.File{{Path: output.Path, SHA256: output.SHA256(), Size: 8}}}
+		seal := siteapi.SealRequest{Files: []siteapi.File{{Path: output.Path, SHA256: output.SHA256(), Size: siteapi.SmallResult + 1}}}
 		if status, err := site.Call(attempt.Path()+"/seal", seal, nil); status != 503 {
 			w.t.Errorf("a seal with one copy: %d %v", status, err)
 		}

@@ -20,7 +20,6 @@ import (
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
-	"consort/coordinator/content"
 	"consort/coordinator/sftpserver"
 	"consort/shared/ids"
 	"consort/shared/testenv"
