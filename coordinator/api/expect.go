@@ -10,10 +10,12 @@ import (
 	"consort/shared/uws"
 )
 
-// uploadRoutes match the requests that can have large files. Their handlers change nothing before they read the body.
+// uploadRoutes match the requests that can have large files. What their handlers do before they read the body can be
+// repeated.
 var uploadRoutes = lazyregexp.New(
 	`^(POST /rest/[^/]+(/[^/]+/parameters)?|POST /sync/[^/]+|PUT /rest/[^/]+/[^/]+/parameters/[^/]+|` +
-		`POST /api/v1/(definitions|jobs|jobs/[^/]+/repeat)|PATCH /api/v1/jobs/[^/]+)$`)
+		`POST /api/v1/(definitions|jobs|jobs/[^/]+/repeat|imports/files)|PATCH /api/v1/jobs/[^/]+|` +
+		`PUT /api/v1/sweeps/[^/]+/files(/[^/]+)?)$`)
 
 // answerExpect answers "Expect: 100-continue" (RFC 9110, section 10.1.1). fasthttp would let the client send the body
 // before a handler can refuse it. So an upload is tried first: its handler runs until it asks for the body.

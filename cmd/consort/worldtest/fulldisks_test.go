@@ -30,7 +30,7 @@ const zerosCode = `format = 2
 name = "zeros"
 version = "1"
 title = "Writes so many zeros, and a log, when it finds the file go"
-parameter = [{ name = "bytes", type = "integer" }, { name = "waits", type = "integer", default = 0 }]
+parameter = [{ name = "bytes", type = "int" }, { name = "waits", type = "int", default = 0 }]
 input = [{ name = "a", required = false }]
 output = [{ name = "answer", main = true, file = "zeros" }]
 resources = { memory = "100 MB" }
