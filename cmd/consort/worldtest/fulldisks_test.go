@@ -125,13 +125,13 @@ func TestResultsThatDoNotFit(t *testing.T) {
 	w := newFullWorld(t)
 	later := w.run("zeros", "bytes", "60000000")
 	never := w.run("zeros", "bytes", "150000000")
-	w.awaitReason(later, "no room for the outputs: too little free disk space: 60.0 MB are needed")
+	w.awaitReason(later, "no room for the outputs: too little free disk space: 60 MB are needed")
 	w.awaitReason(never, "150 MB are needed, but the disk can hold only 134 MB")
 	w.wantOthersUnharmed(spareRoom)
 	eventually(w, "the operator reads which jobs wait", func() error {
 		status, err := w.client.Cluster(w.Context())
 		text := fmt.Sprint(status.Attention)
-		if err == nil && !(strings.Contains(text, never.ID+" (150 MB)") && strings.Contains(text, later.ID+" (60.0 MB)")) {
+		if err == nil && !(strings.Contains(text, never.ID+" (150 MB)") && strings.Contains(text, later.ID+" (60 MB)")) {
 			err = fmt.Errorf("the lines are %s, want both jobs with their sizes", text)
 		}
 		return err
