@@ -20,6 +20,8 @@ const (
 	MaxWork   = 5 * time.Minute  // without a word from or to its client; also of a turn for which others wait
 	MaxTalk   = 30 * time.Second // for which a request with the turn can read or send while other users wait
 	MaxWait   = 10 * time.Minute // in the queue
+
+	maxDownloadWait = 10 * time.Second // in the queue; clients give up if an answer does not begin
 )
 
 // checkClientEvery is the time between two checks whether a client is still there.
@@ -27,6 +29,17 @@ const checkClientEvery = 250 * time.Millisecond
 
 // ErrBusy is returned if there is no room now. The same request can succeed later.
 var ErrBusy = errors.New("the server is busy with large requests; try again later")
+
+// ErrDownloads is the ErrBusy of a download.
+var ErrDownloads error = downloadsError{}
+
+type downloadsError struct{}
+
+func (downloadsError) Error() string {
+	return "other downloads use all the memory that the server has for yours; try again later"
+}
+
+func (downloadsError) Unwrap() error { return ErrBusy }
 
 // LimitError says that a request is past a limit. Repeating it does not help.
 type LimitError struct {
@@ -69,6 +82,8 @@ type Meter struct {
 	used    int
 	shared  int // of the queue's shared memory
 	disk    int
+
+	isDownload bool
 }
 
 type key struct{}
@@ -82,6 +97,12 @@ func From(ctx context.Context) *Meter {
 // SetUser names who has sent the request. Call it before Take. Requests without a name count as one user's.
 func (m *Meter) SetUser(name string) {
 	m.locked(func(*Queue) { m.user = name })
+}
+
+// User returns the name of SetUser.
+func (m *Meter) User() (name string) {
+	m.locked(func(*Queue) { name = m.user })
+	return name
 }
 
 // Take counts memory that the caller is about to hold, until Release or the end of the request. It waits while the
@@ -99,6 +120,25 @@ func (m *Meter) TakeShared(bytes int) error { return m.take(bytes, waitForRoom) 
 
 // TakeNow is TakeShared, but fails with ErrBusy instead of waiting.
 func (m *Meter) TakeNow(bytes int) error { return m.take(bytes, doNotWait) }
+
+// TakeDownload counts the memory with which an answer is sent, in place of all that the request has held. A client can
+// keep that memory for hours, so downloads get neither the turn nor the last quarter of the shared memory. It waits a
+// short time for room, and then fails with ErrDownloads.
+func (m *Meter) TakeDownload(bytes int) error { return m.takeDownload(bytes, waitBriefly) }
+
+// TakeDownloadNow is TakeDownload without the wait.
+func (m *Meter) TakeDownloadNow(bytes int) error { return m.takeDownload(bytes, doNotWait) }
+
+func (m *Meter) takeDownload(bytes int, how patience) error {
+	m.ReleaseAll()
+	m.locked(func(*Queue) { m.isDownload = true })
+
+	err := m.take(bytes, how)
+	if errors.Is(err, ErrBusy) {
+		return ErrDownloads
+	}
+	return err
+}
 
 func (m *Meter) take(bytes int, how patience) error {
 	if m == nil {
@@ -126,7 +166,10 @@ func (m *Meter) Left() int {
 }
 
 func (m *Meter) wait(w *waiter) error {
-	begun := m.queue.now()
+	begun, limit := m.queue.now(), MaxWait
+	if w.how == waitBriefly {
+		limit = maxDownloadWait
+	}
 	tick := time.NewTicker(checkClientEvery)
 	defer tick.Stop()
 	for {
@@ -139,7 +182,7 @@ func (m *Meter) wait(w *waiter) error {
 		case <-tick.C:
 			if m.hasLeft() {
 				m.queue.giveUp(w, errLeft)
-			} else if m.queue.now()-begun > MaxWait {
+			} else if m.queue.now()-begun > limit {
 				m.queue.giveUp(w, ErrBusy)
 			}
 		}

@@ -196,3 +196,51 @@ func TestWorkEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestDownloadsLeaveRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = Free + 2*step
+		q := NewQueue()
+		fill := func(user string) (downloads []*Meter) {
+			for m := begin(q, user); m.TakeDownloadNow(size) == nil; m = begin(q, user) {
+				downloads = append(downloads, m)
+			}
+			return downloads
+		}
+
+		first := fill("alice")
+		wantLoad(t, q, userMemory/4*3, 0)
+		if err := begin(q, "alice").TakeDownloadNow(Free); err != nil {
+			t.Errorf("a small download next to the user's large ones: %v, want no error", err)
+		}
+		body := begin(q, "alice")
+		if err := body.TakeNow(modest); err != nil {
+			t.Errorf("another request next to the user's downloads: %v, want no error", err)
+		}
+		body.Close()
+
+		time.AfterFunc(time.Second, first[0].Close)
+		if err := begin(q, "alice").TakeDownload(size); err != nil {
+			t.Errorf("a download that waits until another ends: %v, want no error", err)
+		}
+		begun := time.Now()
+		if err := begin(q, "alice").TakeDownload(size); err != ErrDownloads || time.Since(begun) > maxDownloadWait+time.Second {
+			t.Errorf("one download too many: %v after %v, want ErrDownloads after %v", err, time.Since(begun), maxDownloadWait)
+		}
+
+		for _, user := range []string{"bob", "carol", "dave"} {
+			fill(user)
+		}
+		if got := len(fill("erin")); got != assured/(2*step) {
+			t.Errorf("a user got %d downloads when others had taken all, want %d", got, assured/(2*step))
+		}
+	})
+}
+
+func TestDownloadGivesUpTheTurn(t *testing.T) {
+	m := begin(NewQueue(), "alice")
+	mustTake(t, m, large)
+	if err := m.TakeDownload(modest); err != nil || m.HasTurn() {
+		t.Errorf("the download of a large request: %v, has the turn: %t; want neither", err, m.HasTurn())
+	}
+}

@@ -12,7 +12,7 @@ import (
 const (
 	sharedMemory = 128 << 20
 	userMemory   = 32 << 20 // of the shared memory
-	// modest is the size up to which a request can use the last quarter of these two.
+	// modest is the size up to which a request can use the last quarter of these two, unless it is a download.
 	modest = 4 << 20
 	// assured is what each user gets even if others have taken all, so that a few of its bodies can always arrive.
 	assured = 1 << 20
@@ -60,7 +60,8 @@ func (t *tally) add(user string, bytes int) {
 type patience int
 
 const (
-	doNotWait patience = iota
+	doNotWait   patience = iota
+	waitBriefly          // for room
 	waitForRoom
 	waitForTurn // or for room
 )
@@ -109,7 +110,7 @@ func (q *Queue) ask(m *Meter, bytes int, how patience) (*waiter, error) {
 		return nil, errMemory
 	case q.resize(m, m.used+bytes):
 		return nil, nil
-	case how == doNotWait, q.waitersOf(m.user) >= maxWaiters:
+	case how == doNotWait, q.waitersLike(m) >= maxWaiters:
 		return nil, ErrBusy
 	}
 	w := &waiter{meter: m, how: how, since: q.now(), bytes: bytes, done: make(chan struct{})}
@@ -120,12 +121,12 @@ func (q *Queue) ask(m *Meter, bytes int, how patience) (*waiter, error) {
 	return w, nil
 }
 
-// maxWaiters is how many requests of one user can wait. Each takes some time of the processor.
+// maxWaiters is how many downloads of one user can wait, and how many other requests. Each takes some time of the processor.
 const maxWaiters = 200
 
-func (q *Queue) waitersOf(user string) (n int) {
+func (q *Queue) waitersLike(m *Meter) (n int) {
 	for _, w := range q.waiters {
-		if w.meter.user == user {
+		if w.meter.user == m.user && w.meter.isDownload == m.isDownload {
 			n++
 		}
 	}
@@ -148,7 +149,7 @@ func (q *Queue) share(m *Meter, used int) bool {
 		return true
 	}
 	quarters := int64(3)
-	if used <= modest {
+	if used <= modest && !m.isDownload {
 		quarters = 4
 	}
 	isAssured := q.shared.hasRoom(m.user, more, assured, math.MaxInt64)

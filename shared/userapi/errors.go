@@ -22,6 +22,10 @@ import (
 	"consort/shared/usertext"
 )
 
+// CodeNoRoom is the code of a 503 for a request that has changed nothing, and waits for memory or disk space. Clients
+// repeat it without a time limit.
+const CodeNoRoom = "no-room"
+
 // errStalled ends a request during which no data moved for too long.
 var errStalled = errors.New("no data")
 

@@ -150,6 +150,7 @@ var rules = []rule{
 	{cluster.ErrRefused, http.StatusConflict, "conflict"},
 	{sites.ErrExists, http.StatusConflict, "conflict"},
 	{sites.ErrInvalid, http.StatusBadRequest, "invalid"},
+	{meter.ErrDownloads, http.StatusServiceUnavailable, userapi.CodeNoRoom},
 	{meter.ErrBusy, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{jobs.ErrBusy, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{content.ErrNotSafe, http.StatusServiceUnavailable, siteapi.CodeBusy},

@@ -105,7 +105,7 @@ func (s Crates) stream(c *fiber.Ctx, format Format, crate *jobCrate) error {
 	if c.Method() == fiber.MethodHead {
 		return response.Stream(c, format.ContentType(), nil)
 	}
-	held, err := response.ReserveMemory(c, crate.memory)
+	held, err := response.ReserveMemory(c, crate.memory+response.StreamMemory)
 	if err != nil {
 		return err
 	}

@@ -124,7 +124,7 @@ func (d *Document) text() io.ReadCloser {
 const smallDocument = 16 << 10
 
 // Send answers with the document, and closes it afterwards. It must be the last work of its handler. It fails with
-// jobs.ErrBusy if the answers that are being sent use too much memory.
+// meter.ErrDownloads if the answers that are being sent use too much memory.
 func (d *Document) Send(c *fiber.Ctx) error {
 	request.Meter(c).ReleaseAll() // a spool keeps the meter open
 	body := &documentBody{ReadCloser: documentText{d.text(), d}, extendDeadline: deadlineExtender(c)}

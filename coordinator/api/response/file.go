@@ -13,14 +13,26 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/request"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/shared/meter"
 )
 
 // writeTimeout is how long a client can stop reading before its connection is closed.
 const writeTimeout = 60 * time.Second
 
-// SendFile sends a stored file and closes it. It supports Range, If-Range and If-None-Match (RFC 9110).
+// Memory of a file that is being sent, in bytes.
+const (
+	copyBuffer = 64 << 10
+	// checkedBlock is the part of a large file that package content reads and checks at once.
+	checkedBlock = 256 << 10
+	// mostChecksums is counted at most for the checksums of a file, so that any file fits into a user's share.
+	mostChecksums = 16 << 20
+)
+
+// SendFile sends a stored file and closes it. It supports Range, If-Range and If-None-Match (RFC 9110). It fails with
+// meter.ErrDownloads if there is no memory for the download.
 func SendFile(c *fiber.Ctx, f *jobs.File) error {
 	contentType := jobs.MediaType(f.ContentType)
 	c.Set(fiber.HeaderContentType, contentType)
@@ -41,31 +53,70 @@ func SendFile(c *fiber.Ctx, f *jobs.File) error {
 	if condition := c.Get(fiber.HeaderIfRange); condition == "" || condition == etag {
 		from, length, status = parseRange(c.Get(fiber.HeaderRange), f.Size)
 	}
-	switch status {
-	case http.StatusRequestedRangeNotSatisfiable:
+	if status == http.StatusRequestedRangeNotSatisfiable {
 		c.Set(fiber.HeaderContentRange, "bytes */"+strconv.FormatInt(f.Size, 10))
 		outside := &httperror.Error{
 			Status: status, Code: "range", Message: fmt.Sprintf("the range is outside the file, which has %d bytes", f.Size),
 		}
 		return errors.Join(outside, f.Close())
-	case http.StatusPartialContent:
+	}
+
+	if err := sendSection(c, f, io.NewSectionReader(f, from, length)); err != nil {
+		return err
+	}
+	if status == http.StatusPartialContent {
 		c.Set(fiber.HeaderContentRange, "bytes "+strconv.FormatInt(from, 10)+"-"+
 			strconv.FormatInt(from+length-1, 10)+"/"+strconv.FormatInt(f.Size, 10))
 	}
-
 	c.Status(status)
-	body := &fileBody{
-		SectionReader: io.NewSectionReader(f, from, length), Closer: f, extendDeadline: deadlineExtender(c),
-	}
-	c.Context().SetBodyStream(body, int(length))
 	return nil
+}
+
+// sendSection makes a part of a file the body of the answer, and closes the file. Small files never wait for memory.
+func sendSection(c *fiber.Ctx, f *jobs.File, section *io.SectionReader) error {
+	err := takeFileMemory(c, f.Size)
+	if err == nil {
+		body := &fileBody{SectionReader: section, file: f, endCount: request.Meter(c).Keep(), extendDeadline: deadlineExtender(c)}
+		c.Context().SetBodyStream(body, int(section.Size()))
+		return nil
+	}
+
+	defer f.Close()
+	if f.Size <= content.SmallFile && sendFromDisk(c, section) == nil {
+		return nil
+	}
+	return err
+}
+
+// takeFileMemory counts what the download of a file holds. A download waits only if its open file holds little, because
+// that is not counted meanwhile.
+func takeFileMemory(c *fiber.Ctx, size int64) error {
+	counted := request.Meter(c)
+	if c.Method() == fiber.MethodHead {
+		return nil
+	}
+	if size <= content.SmallFile { // all of it is in memory, unless it is on this node's disk
+		return counted.TakeDownloadNow(int(size) + copyBuffer)
+	}
+
+	checksums := int(min(content.ChecksumsSize(content.File{Size: size}), mostChecksums))
+	if checksums > meter.Free {
+		return counted.TakeDownloadNow(checksums + checkedBlock + copyBuffer)
+	}
+	return counted.TakeDownload(checksums + checkedBlock + copyBuffer)
 }
 
 // fileBody is the part of a file that is being sent. fasthttp closes it at the end.
 type fileBody struct {
 	*io.SectionReader
-	io.Closer
+	file           io.Closer
+	endCount       func()
 	extendDeadline func() error
+}
+
+func (b *fileBody) Close() error {
+	b.endCount()
+	return b.file.Close()
 }
 
 // Read extends the write deadline: fasthttp reads more only after it has sent the bytes before.
@@ -78,7 +129,7 @@ func (b *fileBody) Read(p []byte) (int, error) {
 
 // WriteTo copies with a larger buffer than that of fasthttp.
 func (b *fileBody) WriteTo(w io.Writer) (int64, error) {
-	buffer := make([]byte, min(b.Size()+1, 128<<10))
+	buffer := make([]byte, min(b.Size()+1, copyBuffer))
 	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{b}, buffer)
 }
 

@@ -21,21 +21,28 @@ func MoveToDisk(c *fiber.Ctx) error {
 	if answer.IsBodyStream() || len(answer.Body()) <= largeAnswer || c.Method() == fiber.MethodHead {
 		return nil
 	}
+	err := sendFromDisk(c, bytes.NewReader(answer.Body()))
+	if errors.Is(err, meter.ErrBusy) && c.Method() == fiber.MethodGet {
+		return err
+	}
+	return nil
+}
+
+// sendFromDisk copies a text into a spool, and makes that the body of the answer.
+func sendFromDisk(c *fiber.Ctx, text io.Reader) error {
 	spool, err := request.NewSpool(c)
 	if err != nil {
-		return nil
+		return err
 	}
-	size, err := spool.Fill(bytes.NewReader(answer.Body()))
+	size, err := spool.Fill(text)
 	if err != nil {
 		spool.Close()
-		if errors.Is(err, meter.ErrBusy) && c.Method() == fiber.MethodGet {
-			return err
-		}
-		return nil
+		return err
 	}
+
 	counted := request.Meter(c)
 	counted.ReleaseAll()
-	answer.ReleaseBody(0)
+	c.Response().ReleaseBody(0)
 	c.Context().SetBodyStream(&documentBody{
 		ReadCloser: keptSpool{spool.NewReader(), spool, counted.Keep()}, extendDeadline: deadlineExtender(c),
 	}, size)

@@ -1,7 +1,6 @@
 package response
 
 import (
-	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -9,7 +8,8 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
-	"consort/coordinator/jobs"
+	"consort/coordinator/content"
+	"consort/shared/meter"
 )
 
 // Limits of the memory that answers use while clients read them.
@@ -28,8 +28,8 @@ var (
 	zipMemory    = memoryLimiter{limit: maxZipMemory, now: time.Now, reservations: map[*Reservation]struct{}{}}
 )
 
-// memoryLimiter limits the memory of the answers that are being sent. At the limit it disconnects the slowest client,
-// so that slow clients cannot block the others.
+// memoryLimiter limits the memory of the answers that are being sent. The answers of one user get half of it. At the
+// limit it disconnects the slowest client, so that slow clients cannot block the others.
 type memoryLimiter struct {
 	limit int64
 	now   func() time.Time
@@ -43,43 +43,58 @@ type memoryLimiter struct {
 type Reservation struct {
 	limiter *memoryLimiter
 	conn    net.Conn
+	user    string
 	size    int64
 	since   time.Time
 	sent    int64 // bytes; guarded by limiter.mu
 }
 
-// ReserveMemory counts size bytes for an answer until Release. It fails with jobs.ErrBusy if there is no room.
+// ReserveMemory counts size bytes for an answer until Release. It fails with meter.ErrDownloads if there is no room.
 func ReserveMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
-	return answerMemory.reserve(c.Context().Conn(), size)
+	return answerMemory.reserve(c.Context().Conn(), request.Meter(c).User(), size)
 }
 
-// ReserveZipMemory is ReserveMemory for a ZIP file that is made while it is sent.
+// ReserveZipMemory is ReserveMemory for a ZIP file that is made while it is sent. It adds the memory of the member
+// that is open.
 func ReserveZipMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
-	return zipMemory.reserve(c.Context().Conn(), size)
+	return zipMemory.reserve(c.Context().Conn(), request.Meter(c).User(), size+content.SmallFile+pipeMemory)
 }
 
 // ReserveSiteMemory is ReserveMemory for the inputs of a job. Many sites must not take the memory of users' answers.
 func ReserveSiteMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
-	return siteMemory.reserve(c.Context().Conn(), size)
+	return siteMemory.reserve(c.Context().Conn(), request.Meter(c).User(), size+pipeMemory)
 }
 
-func (a *memoryLimiter) reserve(conn net.Conn, size int64) (*Reservation, error) {
+func (a *memoryLimiter) reserve(conn net.Conn, user string, size int64) (*Reservation, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if own := a.usedBy(user); own > 0 && own+size > a.limit/2 {
+		return nil, meter.ErrDownloads
+	}
+
 	for a.used+size > a.limit && len(a.reservations) > 0 { // a single answer can be larger than the limit
 		slow := a.slowest()
 		if slow == nil {
-			return nil, fmt.Errorf("%w: slow clients are using all the memory that the server reserves for large "+
-				"responses; try again later", jobs.ErrBusy)
+			return nil, meter.ErrDownloads
 		}
 		request.CloseNow(slow.conn)
 		a.remove(slow)
 	}
 
-	r := &Reservation{limiter: a, conn: conn, size: size, since: a.now()}
+	r := &Reservation{limiter: a, conn: conn, user: user, size: size, since: a.now()}
 	a.reservations[r] = struct{}{}
 	a.used += size
 	return r, nil
+}
+
+// usedBy returns the bytes of a user's answers. The caller holds mu.
+func (a *memoryLimiter) usedBy(user string) (bytes int64) {
+	for h := range a.reservations {
+		if h.user == user {
+			bytes += h.size
+		}
+	}
+	return bytes
 }
 
 // slowest returns the answer with the lowest rate, or nil if all have just begun. The caller holds mu.

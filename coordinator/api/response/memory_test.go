@@ -2,11 +2,12 @@ package response
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"testing"
 	"time"
 
-	"consort/coordinator/jobs"
+	"consort/shared/meter"
 )
 
 type fakeConn struct {
@@ -23,14 +24,14 @@ func TestMemoryLimit(t *testing.T) {
 	hold := func(size int64) (*fakeConn, *Reservation) {
 		t.Helper()
 		conn := new(fakeConn)
-		h, err := a.reserve(conn, size)
+		h, err := a.reserve(conn, fmt.Sprintf("the user of %p", conn), size)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return conn, h
 	}
 	alone, h := hold(500)
-	if _, err := a.reserve(new(fakeConn), 1); !errors.Is(err, jobs.ErrBusy) || alone.closed {
+	if _, err := a.reserve(new(fakeConn), "bob", 1); !errors.Is(err, meter.ErrDownloads) || alone.closed {
 		t.Fatalf("next to a large answer that has just begun: %v", err)
 	}
 	h.Release()
@@ -49,5 +50,18 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	if a.used != 0 || len(a.reservations) != 0 {
 		t.Errorf("%d bytes of %d answers are left", a.used, len(a.reservations))
+	}
+}
+
+func TestShareOfAUser(t *testing.T) {
+	a := &memoryLimiter{limit: 100, now: time.Now, reservations: map[*Reservation]struct{}{}}
+	for _, c := range []struct {
+		user string
+		size int64
+		want error
+	}{{"alice", 30, nil}, {"alice", 20, nil}, {"alice", 1, meter.ErrDownloads}, {"bob", 50, nil}} {
+		if _, err := a.reserve(new(fakeConn), c.user, c.size); !errors.Is(err, c.want) {
+			t.Errorf("%s reserves %d more of 100 bytes: %v, want %v", c.user, c.size, err, c.want)
+		}
 	}
 }

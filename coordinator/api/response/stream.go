@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -38,6 +39,17 @@ func Stream(c *fiber.Ctx, contentType string, write func(w *bufio.Writer, flush 
 	return nil
 }
 
+// listMemory covers a page of a list, and the copies that fasthttp keeps of the pages before.
+const listMemory = 1 << 20
+
+// StreamList is Stream for a long list that is read page by page. It fails with meter.ErrDownloads.
+func StreamList(c *fiber.Ctx, contentType string, write func(w *bufio.Writer, flush func() error)) error {
+	if err := request.Meter(c).TakeDownload(listMemory); err != nil {
+		return err
+	}
+	return Stream(c, contentType, write)
+}
+
 // Writer returns a writer for the function of Stream that sends the answer while it is written, and counts what the
 // client has read. A client that gets nothing for a long time is disconnected.
 func (h *Reservation) Writer(w io.Writer, flush func() error) io.Writer {
@@ -51,7 +63,24 @@ type flushingWriter struct {
 	pending int
 }
 
-func (f *flushingWriter) Write(p []byte) (int, error) {
+// fasthttp keeps copies of the last six writes to a stream, so they must be small.
+const (
+	largestWrite = 32 << 10
+	pipeMemory   = 8 * largestWrite
+)
+
+func (f *flushingWriter) Write(p []byte) (written int, _ error) {
+	for piece := range slices.Chunk(p, largestWrite) {
+		n, err := f.writePiece(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+func (f *flushingWriter) writePiece(p []byte) (int, error) {
 	n, err := f.w.Write(p)
 	if f.pending += n; err == nil && f.pending >= 128<<10 {
 		err = f.flush()

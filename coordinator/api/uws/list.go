@@ -43,7 +43,7 @@ func (h *Handlers) getList(c *fiber.Ctx) error {
 	if p.done {
 		return h.sendXML(c, uws.AppendJobListEnd(document))
 	}
-	return response.Stream(c, uws.ContentType, func(w *bufio.Writer, flush func() error) {
+	return response.StreamList(c, uws.ContentType, func(w *bufio.Writer, flush func() error) {
 		p.stream(ctx, h.Dialect.Start(document), w, flush)
 	})
 }

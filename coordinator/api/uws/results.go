@@ -152,7 +152,7 @@ func (h *Handlers) sendManifest(c *fiber.Ctx, j *jobs.Job, o *command.Output, ur
 	services := codes.Fitting(datalink.Column{Name: votable.FileURLColumn, Result: j.Definition.Output(o.Id)})
 
 	ctx := request.Context(c)
-	return response.Stream(c, votable.ContentType, func(w *bufio.Writer, flush func() error) {
+	return response.StreamList(c, votable.ContentType, func(w *bufio.Writer, flush func() error) {
 		ctx, cancel := context.WithTimeout(ctx, manifestTime)
 		defer cancel()
 		if err := h.writeManifest(ctx, w, flush, j, o, url, services); err == nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -52,12 +51,8 @@ func (h *Handlers) getDocument(c *fiber.Ctx) error {
 	c.Set(fiber.HeaderReferrerPolicy, "no-referrer")
 	c.Set("X-DNS-Prefetch-Control", "off")
 	return memory.StreamWhole(c, fiber.MIMETextHTMLCharsetUTF8, func(w io.Writer) error {
-		for piece := range slices.Chunk(page.Bytes(), 128<<10) { // each piece gives the client more time
-			if _, err := w.Write(piece); err != nil {
-				return err
-			}
-		}
-		return nil
+		_, err := page.WriteTo(w)
+		return err
 	})
 }
 
