@@ -7,13 +7,18 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"sync"
+	"sync/atomic"
 )
 
 // holders finds the processes that have a socket open. Linux has no index for that, so it searches /proc. It remembers
 // where the last search ended; otherwise the time for a client would grow with the square of its connections.
 type holders struct {
-	mu      sync.Mutex
+	last     atomic.Pointer[position]
+	listings freshReads[map[string]int]
+}
+
+// position is where a socket was found. It is only a hint for the next search.
+type position struct {
 	pid, fd int
 	files   map[string]int // descriptors of pid, by the targets of their links
 }
@@ -23,11 +28,9 @@ const nearby = 16
 
 // has reports whether a socket is open in another process for which accept returns true.
 func (h *holders) has(inode uint32, accept func(pid int) bool) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-
 	target := fmt.Sprintf("socket:[%d]", inode)
-	if (h.isNearLast(target) || h.search(h.pid, target)) && accept(h.pid) {
+	last := h.last.Load()
+	if last != nil && (h.isNear(last, target) || h.search(last.pid, target)) && accept(last.pid) {
 		return true
 	}
 
@@ -39,15 +42,16 @@ func (h *holders) has(inode uint32, accept func(pid int) bool) bool {
 	return false
 }
 
-func (h *holders) isNearLast(target string) bool {
-	if fd, isKnown := h.files[target]; isKnown {
-		h.fd = fd
+func (h *holders) isNear(last *position, target string) bool {
+	start, isKnown := last.files[target]
+	if !isKnown {
+		start = last.fd
 	}
 
 	for distance := range nearby {
-		for _, fd := range []int{h.fd + distance, h.fd - distance - 1} {
-			if targetOf(h.pid, fd) == target {
-				h.fd = fd
+		for _, fd := range []int{start + distance, start - distance - 1} {
+			if targetOf(last.pid, fd) == target {
+				h.last.Store(&position{last.pid, fd, last.files})
 				return true
 			}
 		}
@@ -56,16 +60,21 @@ func (h *holders) isNearLast(target string) bool {
 }
 
 func (h *holders) search(pid int, target string) bool {
+	files := h.listings.get(strconv.Itoa(pid), func() map[string]int { return filesOf(pid) })
+	fd, found := files[target]
+	if found {
+		h.last.Store(&position{pid, fd, files})
+	}
+	return found
+}
+
+// filesOf returns the descriptors of a process, by the targets of their links.
+func filesOf(pid int) map[string]int {
 	files := map[string]int{}
 	for _, fd := range numbersIn(procPath(pid, "fd")) {
 		files[targetOf(pid, fd)] = fd
 	}
-
-	fd, found := files[target]
-	if found {
-		h.pid, h.fd, h.files = pid, fd, files
-	}
-	return found
+	return files
 }
 
 // targetOf returns "" if a descriptor is not open.

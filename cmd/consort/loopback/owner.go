@@ -35,6 +35,7 @@ type Owner struct {
 	isMarked bool
 	mark     uint64
 	holders  holders
+	relays   freshReads[bool]
 }
 
 // MarkJobs marks this process and all that it starts from now on. Call it before Made.
@@ -70,8 +71,13 @@ func (o *Owner) Made(conn net.Conn) bool {
 		return false
 	}
 	return o.holders.has(s.inode, func(pid int) bool {
-		return o.actsForOwner(pid) && !servesStrangers(pid, s.uid, server)
+		return o.actsForOwner(pid) && !o.mayRelay(pid, s.uid, server)
 	})
+}
+
+// mayRelay is servesStrangers, which lists all sockets: Linux cannot be asked for those of one process.
+func (o *Owner) mayRelay(pid int, uid uint32, server *net.TCPAddr) bool {
+	return o.relays.get(fmt.Sprint(pid, uid, server), func() bool { return servesStrangers(pid, uid, server) })
 }
 
 func (o *Owner) actsForOwner(pid int) bool {

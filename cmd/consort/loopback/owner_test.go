@@ -8,7 +8,11 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func listen(t *testing.T, host string) net.Listener {
@@ -146,5 +150,50 @@ func TestRelayWithoutListener(t *testing.T) {
 		if got := servesStrangers(os.Getpid(), uint32(owner), server); got != want {
 			t.Errorf("the caller is a stranger to the account %d: %t, want %t", owner, got, want)
 		}
+	}
+}
+
+func TestFreshReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f freshReads[time.Time]
+		var reads atomic.Int32
+		read := func() time.Time {
+			begun := time.Now()
+			reads.Add(1)
+			time.Sleep(time.Second)
+			return begun
+		}
+
+		var callers sync.WaitGroup
+		for range 1000 {
+			time.Sleep(time.Microsecond)
+			callers.Go(func() {
+				called := time.Now()
+				if begun := f.get("", read); begun.Before(called) {
+					t.Errorf("a call at %v got the read from %v, want a later one", called, begun)
+				}
+			})
+		}
+		callers.Wait()
+		if reads.Load() != 2 {
+			t.Errorf("1000 calls during one read took %d reads, want 2", reads.Load())
+		}
+	})
+}
+
+// TestChecksDoNotQueue lets the check of one connection wait for that of another.
+func TestChecksDoNotQueue(t *testing.T) {
+	ln := listen(t, "127.0.0.1")
+	client := exec.Command("bash", "-c", fmt.Sprintf("exec 3<>/dev/tcp/127.0.0.1/%d; read <&3", ln.Addr().(*net.TCPAddr).Port))
+	if err := client.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Wait() }) // its read fails
+	conn := accept(t, ln)
+	inode := findSocket(conn.RemoteAddr().(*net.TCPAddr), conn.LocalAddr().(*net.TCPAddr)).inode
+
+	var h holders
+	if !h.has(inode, func(int) bool { return h.has(inode, func(pid int) bool { return pid == client.Process.Pid }) }) {
+		t.Error("want both checks to find the client")
 	}
 }
