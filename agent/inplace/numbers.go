@@ -168,26 +168,49 @@ func (n *Numbers) proof(r definition.Receipt) string {
 // the caller tries again. mayRun reports whether the code of an attempt can still be running.
 func (n *Numbers) Claim(place *definition.InPlace, s Start, mayRun func(siteapi.AttemptRef) bool) error {
 	return n.locked(func() error {
+		if err := n.refusal(place, s); err != nil {
+			return err
+		}
+
 		earlier, isUsed := n.used[s.Row]
-		switch r := place.Receipt; {
-		case place.Store != n.id():
-			return fmt.Errorf("%w, and the site has lost its record of such jobs since this job was submitted, "+
-				"for example after a restore or a chmod of its state directory", ErrRefused)
-		case r != nil && !hmac.Equal([]byte(r.Proof), []byte(n.proof(*r))):
-			return fmt.Errorf("%w, and only with the site's own copy of the script %s; but when consort read that "+
-				"script to submit the job, it received different content", ErrRefused, r.Path)
+		switch {
 		case !isUsed:
-		case earlier.HasCompleted:
-			return fmt.Errorf("%w, and this request has already completed as job %s", ErrRefused, earlier.Attempt.Job)
 		case earlier.Token == s.Token:
 			return nil
-		case earlier.Round >= s.Round:
-			return fmt.Errorf("%w, and this request has already been used to start a job", ErrRefused)
 		case earlier.Attempt != s.Attempt && mayRun(earlier.Attempt):
 			return fmt.Errorf("job %s of the same row has not ended yet", earlier.Attempt.Job)
 		}
 		return n.record(use{Start: s})
 	})
+}
+
+// Check returns the ErrRefused that Claim would return now, and uses up nothing.
+func (n *Numbers) Check(place *definition.InPlace, s Start) error {
+	return n.locked(func() error { return n.refusal(place, s) })
+}
+
+func (n *Numbers) refusal(place *definition.InPlace, s Start) error {
+	earlier, isUsed := n.used[s.Row]
+	isSameJob := earlier.Attempt.Job == s.Attempt.Job
+
+	switch r := place.Receipt; {
+	case place.Store != n.id():
+		return fmt.Errorf("%w, and the site has lost its record of such jobs since this job was submitted, "+
+			"for example after a restore or a chmod of its state directory", ErrRefused)
+	case r != nil && !hmac.Equal([]byte(r.Proof), []byte(n.proof(*r))):
+		return fmt.Errorf("%w, and only with the site's own copy of the script %s; but when consort read that "+
+			"script to submit the job, it received different content", ErrRefused, r.Path)
+	case !isUsed:
+	case earlier.HasCompleted && isSameJob:
+		return fmt.Errorf("%w, and this job has already run and completed; the server has no record of that run, "+
+			"for example because it was restored from a backup", ErrRefused)
+	case earlier.HasCompleted:
+		return fmt.Errorf("%w, and this request has already completed as job %s", ErrRefused, earlier.Attempt.Job)
+	case earlier.Token == s.Token:
+	case earlier.Round >= s.Round:
+		return fmt.Errorf("%w, and this request has already been used to start a job", ErrRefused)
+	}
+	return nil
 }
 
 // HasClaim reports whether an attempt has used a number.

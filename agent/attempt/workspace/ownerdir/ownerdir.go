@@ -47,6 +47,11 @@ func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job
 	d := b.Definition
 	place, dir := d.OwnSite().InPlace, w.startDir(d)
 	w.number = place.Number
+	// This comes first. If the job has already run, any other failure would tell its user that it did not start.
+	start := w.chooseClaim(d)
+	if err := w.Numbers.Check(place, *start); err != nil {
+		return nil, w.explainRefusal(err)
+	}
 	if _, err := w.PreviousPart(d); err != nil { // such a job has no parts
 		return nil, err
 	}
@@ -70,7 +75,7 @@ func (w *Workspace) Prepare(ctx context.Context, b *definition.Bundle, site *job
 	described.StartDir, described.SubmitDir = dir, w.WithHome(cmp.Or(place.SubmitDir, place.Directory))
 	described.Env = append(described.Env, "CONSORT_VALUES="+filepath.Join(described.Work(), valuesFile))
 	described.Facts.Files = new(siteapi.AttemptFiles) // the attempt's directory has nothing to keep
-	described.Start = w.chooseClaim(d)
+	described.Start = start
 	return project.StartAfresh(described)
 }
 
@@ -96,13 +101,8 @@ func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared) error {
 	if place == nil || p.Start == nil {
 		return job.Failf(definition.ClassLost, "site %s has lost its record of the job", w.Site)
 	}
-	err = w.Numbers.Claim(place, *p.Start, w.Attempts.MayStillRun)
-	if errors.Is(err, inplace.ErrRefused) {
-		return job.Failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+
-			"command; to rerun completed rows of a sweep, add --again", w.Site, err)
-	}
-	if err != nil {
-		return err
+	if err := w.Numbers.Claim(place, *p.Start, w.Attempts.MayStillRun); err != nil {
+		return w.explainRefusal(err)
 	}
 
 	files, err := script.FolderOf(b)
@@ -118,6 +118,15 @@ func (w *Workspace) Claim(ctx context.Context, p workspace.Prepared) error {
 		return job.Failf(definition.ClassUser, "%v", err)
 	}
 	return err
+}
+
+// explainRefusal turns inplace.ErrRefused into the failure of the job. After other errors, the step is repeated.
+func (w *Workspace) explainRefusal(err error) error {
+	if !errors.Is(err, inplace.ErrRefused) {
+		return err
+	}
+	return job.Failf(definition.ClassDefinition, "site %s: %v. Check the job's files before you repeat your "+
+		"command; to rerun completed rows of a sweep, add --again", w.Site, err)
 }
 
 func (w *Workspace) Unclaim(p workspace.Prepared) error {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"consort/agent/attempt/inputs"
@@ -55,11 +56,11 @@ func TestOnlyValuesComeBack(t *testing.T) {
 func TestNumberIsUsedOnce(t *testing.T) {
 	w, b := inPlace(t, t.TempDir(), "true")
 	first := workspacetest.Prepare(t, w, b).Prepared
+	second := workspacetest.Prepare(t, w, b).Prepared // its directory shows no earlier submit
 	if err := errors.Join(w.Claim(t.Context(), first), w.Claim(t.Context(), first)); err != nil {
 		t.Fatalf("a claim and its repetition: %v", err)
 	}
 
-	second := workspacetest.Prepare(t, w, b).Prepared // its directory shows no earlier submit
 	if _, isRefused := errors.AsType[*job.Failure](w.Claim(t.Context(), second)); !isRefused {
 		t.Error("another claim was accepted, want a failure")
 	}
@@ -73,5 +74,29 @@ func TestMissingDirectoryIsTheUsersFault(t *testing.T) {
 	_, err := w.Prepare(t.Context(), b, &job.Permission{VariablesOver: maps.Clone[map[string]string]})
 	if f, ok := errors.AsType[*job.Failure](err); !ok || f.Class != definition.ClassUser {
 		t.Errorf("got %v, want a failure of the class user", err)
+	}
+}
+
+// TestLeaseAfterRestore sends a job again that has run. Its directory and the environment of its shell are gone by then.
+func TestLeaseAfterRestore(t *testing.T) {
+	for want, hasCompleted := range map[string]bool{
+		"this job has already run and completed": true, "has already been used to start a job": false,
+	} {
+		dir := t.TempDir()
+		w, b := inPlace(t, dir, "true")
+		ran := workspacetest.Prepare(t, w, b).Prepared
+		err := w.Claim(t.Context(), ran)
+		if hasCompleted {
+			err = errors.Join(err, w.Complete(ran))
+		}
+		if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+			t.Fatal(err)
+		}
+		b.Definition.OwnSite().InPlace.Shell = "released"
+
+		_, err = w.Prepare(t.Context(), b, &job.Permission{VariablesOver: maps.Clone[map[string]string]})
+		if f, ok := errors.AsType[*job.Failure](err); !ok || !strings.Contains(f.Message, want) {
+			t.Errorf("got %v, want a failure with %q", err, want)
+		}
 	}
 }
