@@ -320,6 +320,8 @@ func TestCancelBeforeLease(t *testing.T) {
 	w.start()
 	if j := w.c.WaitPhase(ref, "ABORTED"); j.Fragment.Outcome != "cancelled" || started() != 0 {
 		t.Errorf("got %+v, started %d times", j.Fragment, started())
+	} else if len(j.Facts.Notes) > 0 {
+		t.Errorf("the job has the notes %q, want none: it has no outputs that could be missing", j.Facts.Notes)
 	}
 	w.c.WaitForgotten(ref)
 }

@@ -155,6 +155,9 @@ func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (upload.Manifest, e
 	if a.record().End == nil || a.incompleteTries >= maxIncompleteTries {
 		return upload.Manifest{}, nil // the code never ran, or sending has failed too often
 	}
+	if !a.job.HasLease() && !a.job.Dir.HasStarted() {
+		return upload.Manifest{}, nil // nothing of the attempt is here
+	}
 
 	sent, err := a.trySendIncomplete(ctx)
 	if err == nil || ctx.Err() != nil || client.IsStale(err) || errors.Is(err, errEndRequested) {

@@ -37,9 +37,17 @@ type Definitions struct {
 	Searched Memo[sharing.Findings] // by SHA-256
 }
 
+// HasLease reports whether the site knows more of the attempt than its job and epoch. The coordinators can cancel an
+// attempt that the site has never received, or has already removed.
+func (j *Job) HasLease() bool { return j.Lease.Definition.Digest != "" }
+
 // Definition returns the job's definition. It computes the digest from the files, so that no other code can run under
 // the name of an allowed one.
 func (j *Job) Definition(ctx context.Context) (*definition.Bundle, error) {
+	if !j.HasLease() {
+		return nil, Failf(definition.ClassLost, "site %s has lost its record of the job", j.Site)
+	}
+
 	b, lease := j.Definitions, &j.Lease
 	if found, isKept := b.kept.Lookup(lease.Definition.Digest); isKept {
 		return found, nil
