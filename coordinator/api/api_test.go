@@ -375,7 +375,7 @@ func TestErrorFormats(t *testing.T) {
 	addr, _ := start(t)
 	resp, body := do(t, addr, "GET", "/api/v1/fail", nil)
 	var p userapi.Problem
-	if err := json.Unmarshal([]byte(body), &p); err != nil || resp.StatusCode != 503 || p.Code != "busy" ||
+	if err := json.Unmarshal([]byte(body), &p); err != nil || resp.StatusCode != 503 || p.Code != "no-room" ||
 		p.RequestID == "" ||
 		resp.Header.Get("Content-Type") != "application/problem+json" || resp.Header.Get("Retry-After") == "" {
 		t.Errorf("%d %v %s", resp.StatusCode, resp.Header, body)

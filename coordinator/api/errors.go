@@ -67,6 +67,9 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 
 	switch {
 	case strings.HasPrefix(path, sitesPrefix):
+		if f.Code == userapi.CodeNoRoom { // agents repeat all busy calls without a time limit
+			f.Code = siteapi.CodeBusy
+		}
 		return sendJSON(c, fiber.MIMEApplicationJSON, siteapi.Error{Code: f.Code, Message: f.Message})
 	case strings.HasPrefix(path, "/api/v1/"), strings.Contains(c.Get(fiber.HeaderAccept), userapi.ProblemType):
 		return sendJSON(c, userapi.ProblemType, userapi.Problem{

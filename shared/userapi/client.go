@@ -28,6 +28,7 @@ const (
 	stallTimeout    = 75 * time.Second // without any data; longer than maxWait
 	maxJSON         = 64 << 20         // bytes of a response that is read into memory
 	maxRedirects    = 5
+	askFirstFrom    = 8 << 20 // bytes of a body that is sent only when the server has accepted its header
 )
 
 // ErrConfig is returned for a Config that cannot work.
@@ -54,9 +55,9 @@ type Config struct {
 	// RetryFor is how long a call is repeated while the server is busy or does not answer. Only calls that are safe to
 	// repeat are repeated. Zero: 10 s; negative: never.
 	RetryFor time.Duration
-	// OnItsWay is called with a sentence for people when a download begins to wait for a result that its site sends. Such
-	// a download waits until its context ends, unless RetryFor is negative. It may be nil.
-	OnItsWay func(text string)
+	// OnWait is called with a sentence for people when a call begins to wait: for a result that its site sends, or for
+	// room at the server. Such a call waits until its context ends, unless RetryFor is negative. It may be nil.
+	OnWait func(text string)
 	// LearnNodes lets the client learn the other nodes of the server's cluster, and use them when the server fails.
 	LearnNodes bool
 	// NodesFile keeps their addresses for the next process. Empty: they are not kept.
@@ -74,7 +75,7 @@ type Client struct {
 	user       *url.Userinfo // nil: the token is sent
 	userAgent  string
 	retryFor   time.Duration
-	onItsWay   func(string)
+	onWait     func(string)
 	http       *http.Client
 	proxy      proxyLimits
 
@@ -100,7 +101,7 @@ func New(cfg Config) (*Client, error) {
 
 	c := &Client{
 		learnNodes: cfg.LearnNodes, base: strings.TrimRight(server.String(), "/"), token: cfg.Token,
-		userAgent: cfg.UserAgent, retryFor: cfg.RetryFor, onItsWay: cfg.OnItsWay, acceptsOlderServer: cfg.AcceptsOlderServer,
+		userAgent: cfg.UserAgent, retryFor: cfg.RetryFor, onWait: cfg.OnWait, acceptsOlderServer: cfg.AcceptsOlderServer,
 	}
 	if cfg.User != "" {
 		c.user = url.UserPassword(cfg.User, cfg.Password)
@@ -203,6 +204,7 @@ type request struct {
 	tries      int              // how often it was sent
 	stallAfter time.Duration    // without any data; 0: stallTimeout
 	consume    func(*http.Response) error
+	inDoubt    *bool // is set by a failed try that may have taken effect; it may be nil
 }
 
 // do sends a request, with retries if needed, and calls r.consume with the response. It returns a Problem if the server
@@ -217,6 +219,9 @@ func (c *Client) do(ctx context.Context, r *request) error {
 		err := c.sendOnce(ctx, server, r)
 		if !neverSent(err) {
 			r.tries++
+		}
+		if r.inDoubt != nil && leavesDoubt(err) {
+			*r.inDoubt = true
 		}
 		if r.tries > 0 && errors.Is(err, ErrOtherAccount) { // an earlier try may have reached the caller's own server
 			return &Unreachable{Server: server, Err: io.ErrUnexpectedEOF}
@@ -318,6 +323,9 @@ func (c *Client) newHTTPRequest(ctx context.Context, server string, r *request) 
 	}
 	if body != nil {
 		req.ContentLength = r.length
+	}
+	if r.length >= askFirstFrom && r.method != http.MethodPatch { // the pieces of an upload begin small instead
+		req.Header.Set("Expect", "100-continue")
 	}
 
 	req.Header.Set("Accept", "*/*, "+ProblemType) // errors of UWS have a code then

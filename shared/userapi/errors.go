@@ -26,6 +26,9 @@ import (
 // repeat it without a time limit.
 const CodeNoRoom = "no-room"
 
+// ErrInDoubt is in an error of Submit or SubmitSweep if the server may have carried out the request all the same.
+var ErrInDoubt = errors.New("the request may have taken effect")
+
 // errStalled ends a request during which no data moved for too long.
 var errStalled = errors.New("no data")
 
@@ -92,6 +95,30 @@ func neverSent(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial" || errors.Is(err, ErrOtherAccount)
 }
 
+// leavesDoubt reports whether the server may have carried out a request that has failed. Consort's refusals with 503 have
+// Retry-After. A proxy can also answer 503 after it has passed the request on.
+func leavesDoubt(err error) bool {
+	if p, isProblem := errors.AsType[*Problem](err); isProblem {
+		isBusy := p.Status == http.StatusServiceUnavailable && p.RetryAfter > 0 && p.Code != "unknown"
+		return p.Status >= 500 && p.Status != http.StatusInsufficientStorage && !isBusy
+	}
+	_, isUnreachable := errors.AsType[*Unreachable](err)
+	return isUnreachable && !neverSent(err) && !untrusted(err) || errors.Is(err, context.Canceled)
+}
+
+// withDoubt adds ErrInDoubt to the last error of a call if one of its tries has left a doubt.
+func withDoubt(err error, inDoubt bool) error {
+	p, isProblem := errors.AsType[*Problem](err)
+	if err == nil || !inDoubt || isProblem && p.Status < 500 && !IsTemporary(err) {
+		return err
+	}
+	return doubtful{err}
+}
+
+type doubtful struct{ error }
+
+func (e doubtful) Unwrap() []error { return []error{e.error, ErrInDoubt} }
+
 // IsTemporary reports whether an error is temporary: the server is busy or does not answer.
 func IsTemporary(err error) bool {
 	var p *Problem
@@ -120,12 +147,12 @@ type retries struct {
 	start    time.Time
 	retryFor time.Duration
 	backoff  retry.Backoff
-	onItsWay func(string) // nil after its call
+	onWait   func(string) // nil after its call
 }
 
 func (c *Client) newRetries(ctx context.Context) *retries {
 	return &retries{
-		ctx: ctx, servers: c.servers, start: time.Now(), retryFor: c.retryFor, onItsWay: c.onItsWay,
+		ctx: ctx, servers: c.servers, start: time.Now(), retryFor: c.retryFor, onWait: c.onWait,
 		backoff: retry.Backoff{First: 200 * time.Millisecond, Max: 3 * time.Second},
 	}
 }
@@ -139,18 +166,15 @@ func isOfNode(err error) bool {
 // wait changes the server or waits, after an error of that server. It returns false if there should be no next try.
 func (r *retries) wait(server string, err error) bool {
 	r.failures++
-	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeOnItsWay && r.retryFor > 0 {
-		if r.onItsWay != nil {
-			r.onItsWay(strings.TrimSuffix(p.Detail, "; try again later"))
-		}
-		r.onItsWay, r.start = nil, time.Now()
-		return r.backoff.Wait(r.ctx, p.RetryAfter) == nil
-	}
-	if isOfNode(err) && r.servers.Leave(r.ctx, server) {
+	isOnItsWay := hasCode(err, CodeOnItsWay) && r.retryFor > 0
+	if !isOnItsWay && isOfNode(err) && r.servers.Leave(r.ctx, server) {
 		if r.changes++; r.changes < len(r.servers.All()) {
 			r.start = time.Now() // the server that failed may have used all the time
 			return true
 		}
+	}
+	if isOnItsWay || hasCode(err, CodeNoRoom) && r.retryFor > 0 {
+		return r.waitPatiently(err)
 	}
 	if !IsTemporary(err) {
 		return false
@@ -171,6 +195,16 @@ func (r *retries) wait(server string, err error) bool {
 		return false
 	}
 	return r.backoff.Wait(r.ctx, atLeast) == nil
+}
+
+// waitPatiently waits after a Problem that has no time limit, and says once for what.
+func (r *retries) waitPatiently(err error) bool {
+	p, _ := errors.AsType[*Problem](err)
+	if r.onWait != nil {
+		r.onWait(strings.TrimSuffix(p.Detail, "; try again later"))
+	}
+	r.onWait, r.start = nil, time.Now()
+	return r.backoff.Wait(r.ctx, p.RetryAfter) == nil
 }
 
 // newProblem reads an error response: problem+json from the JSON API, or plain text from UWS.

@@ -152,6 +152,9 @@ func (s *sender) run(ctx context.Context) (*ResumableUpload, error) {
 		if err = s.recoverFrom(ctx, err); err == nil {
 			err = pause.Wait(ctx, 0)
 		}
+		if hasCode(err, "too-large") { // sending it again does not help
+			return nil, fmt.Errorf("%s: %w", s.name, err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w: %w", s.name, ErrInterrupted, err)
 		}
@@ -322,6 +325,9 @@ func (s *sender) recoverFrom(ctx context.Context, err error) error {
 	}
 
 	switch {
+	case hasCode(err, CodeNoRoom):
+		s.failedAt = time.Now() // this is no outage
+		return nil
 	case s.upload != nil && IsNotFound(err):
 		err = s.beginAgain(ctx, "the server no longer has the part that was already uploaded")
 	case hasCode(err, "upload-away") && time.Since(s.awaySince) >= cmp.Or(s.AwayFor, defaultAwayFor):

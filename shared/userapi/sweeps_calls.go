@@ -54,7 +54,9 @@ func (c *Client) postRepeatably(ctx context.Context, path, key string, body, int
 		if err != nil {
 			return err
 		}
-		return c.doAnySize(ctx, r, int64(len(start))) // only Values may have secrets
+		r.inDoubt = new(false)
+		err = c.doAnySize(ctx, r, int64(len(start))) // only Values may have secrets
+		return withDoubt(err, *r.inDoubt && !s.DryRun)
 	case SweepFiles:
 		return c.doAnySize(ctx, r, 0)
 	}

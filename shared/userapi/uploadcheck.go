@@ -69,3 +69,15 @@ func folderSizes(u Upload) (sum, largest int64) {
 		sum, largest = sum+header.Size, max(largest, header.Size)
 	}
 }
+
+// CheckSizes returns the Problem of a sweep's files that are too large for their inputs, before they are read. The quota
+// is checked later, because the server may have the files already.
+func (c *Client) CheckSizes(ctx context.Context, definition string, files []PlannedFile) error {
+	for _, f := range files { // one by one, because they need not belong to the same job
+		err := c.checkUpload(ctx, UploadCheck{Definition: definition, Files: []PlannedFile{f}})
+		if hasCode(err, "too-large") {
+			return err
+		}
+	}
+	return nil
+}

@@ -88,8 +88,8 @@ type Submitted struct {
 // WarningHeader has one of Submitted.Warnings, with the escapes of a URL's path.
 const WarningHeader = "Consort-Warning"
 
-// Submit creates a job. After an Unreachable, or a Problem with status 503, it is safe to call Submit again with the
-// same Key: no second job is created. Large files are sent first, with Client.Upload.
+// Submit creates a job. After ErrInDoubt, it is safe to call Submit again with the same Key: no second job is
+// created. Large files are sent first, with Client.Upload.
 func (c *Client) Submit(ctx context.Context, s Submission) (Submitted, error) {
 	if s.Key == "" {
 		s.Key = ids.NewKey()
@@ -110,23 +110,26 @@ func (c *Client) submitForm(ctx context.Context, s Submission) (submitted Submit
 	if err != nil {
 		return submitted, err
 	}
-	if err = c.do(ctx, c.submitRequest(&s, form, &submitted)); !needsPieces(err, form.length) || len(s.Uploads) == 0 {
-		return submitted, err
+
+	inDoubt := false
+	err = c.do(ctx, c.submitRequest(&s, form, &submitted, &inDoubt))
+	if !needsPieces(err, form.length) || len(s.Uploads) == 0 {
+		return submitted, withDoubt(err, inDoubt)
 	}
 	if s.Uploads, err = c.sendLargeFiles(ctx, s.Uploads, 1, s.Transfer); err == nil {
 		form, err = newForm(&s)
 	}
 	if err == nil {
-		err = c.doAnySize(ctx, c.submitRequest(&s, form, &submitted), form.fieldBytes)
+		err = c.doAnySize(ctx, c.submitRequest(&s, form, &submitted, &inDoubt), form.fieldBytes)
 	}
-	return submitted, err
+	return submitted, withDoubt(err, inDoubt)
 }
 
-func (c *Client) submitRequest(s *Submission, form *form, submitted *Submitted) *request {
+func (c *Client) submitRequest(s *Submission, form *form, submitted *Submitted, inDoubt *bool) *request {
 	return &request{
 		method: http.MethodPost, path: "/rest/" + url.PathEscape(s.Definition), repeatable: true,
 		header: http.Header{"Content-Type": {form.contentType}, KeyHeader: {s.Key}},
-		body:   form.reader, length: form.length,
+		body:   form.reader, length: form.length, inDoubt: inDoubt,
 		consume: func(resp *http.Response) error {
 			location, err := resp.Location()
 			if err != nil {

@@ -3,6 +3,7 @@ package authortest
 import (
 	"encoding/json"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -421,4 +422,15 @@ func TestWiderPatternKeepsRows(t *testing.T) {
 	w.alice.wantRows("nights", "img:QUEUED n2_img:QUEUED")
 	write(t, filepath.Join(dir, "n1/img.fits"), "changed")
 	submit(1, "differs in 1 row: data of row img", "n*/img.fits")
+}
+
+func TestHugeFileOfASweepIsNotRead(t *testing.T) {
+	t.Parallel()
+	w, huge := newWorld(t), filepath.Join(t.TempDir(), "huge.fits")
+	write(t, huge, "")
+	if err := os.Truncate(huge, 2<<40); err != nil {
+		t.Fatal(err)
+	}
+	w.alice.want(1, "huge.fits", "sweep submit trial --name one --each number=1,2 -f", "data=@"+huge)
+	w.alice.want(1, "huge.fits", "sweep submit trial --name each --each", "data=@"+huge)
 }

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -198,7 +199,12 @@ func (a *App) newClient(cfg userapi.Config) (*userapi.Client, error) {
 	version, _, _ := strings.Cut(a.Version, " ")
 	cfg.UserAgent = "consort/" + version
 	cfg.LearnNodes, cfg.NodesFile = true, a.nodesFile(cfg.Server)
-	cfg.OnItsWay = func(text string) { a.notify("Waiting: %s.", text) }
+	var last atomic.Value // parallel transfers wait for the same reason
+	cfg.OnWait = func(text string) {
+		if last.Swap(text) != text {
+			a.notify("Waiting: %s.", text)
+		}
+	}
 	if a.python == nil {
 		authority, err := a.trustedAuthority(cfg.Server)
 		if err != nil {

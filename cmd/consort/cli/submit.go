@@ -345,7 +345,7 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 		return err // only "consort run" can give a script other values
 	case p != nil && (p.Status == 400 || p.Code == "missing-parameters"):
 		return &advice{err, "See its parameters and inputs with: consort definition show " + s.Definition + hint}
-	case mayHaveSucceeded(err):
+	case errors.Is(err, userapi.ErrInDoubt):
 		if s.Key == "" {
 			return &advice{err, "The job may or may not have been created. Before you submit it again, look for it " +
 				"with: consort job ls"}
@@ -354,12 +354,6 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 			" to find it or to create it; that never creates a second job."}
 	}
 	return err
-}
-
-// mayHaveSucceeded reports whether the server may have carried out a request that has failed.
-func mayHaveSucceeded(err error) bool {
-	_, isUnreachable := errors.AsType[*userapi.Unreachable](err)
-	return isUnreachable && !errors.Is(err, userapi.ErrOtherAccount) || errors.Is(err, context.Canceled) || httpStatus(err) >= 500
 }
 
 // missingAtSign returns a hint for each input that the server refused and that looks like the name of a file.

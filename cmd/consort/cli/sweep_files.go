@@ -33,6 +33,8 @@ type sweepFiles struct {
 	app    *App
 	byPath map[string]map[string]*localFile // the members of a folder by their paths below it; a file has only ""
 	spools []*os.File
+
+	largest map[string]userapi.PlannedFile // by input: the file or folder with the largest file
 }
 
 // localFile is a file, or an empty folder.
@@ -68,6 +70,7 @@ func (s *sweepFiles) add(input, path string) (string, error) {
 		key = input
 	}
 	if s.byPath[key] != nil {
+		s.noteSize(input, key)
 		return "@" + key, nil
 	}
 
@@ -100,7 +103,23 @@ func (s *sweepFiles) add(input, path string) (string, error) {
 		s.byPath = map[string]map[string]*localFile{}
 	}
 	s.byPath[key] = members
+	s.noteSize(input, key)
 	return "@" + key, nil
+}
+
+func (s *sweepFiles) noteSize(input, key string) {
+	planned := userapi.PlannedFile{Input: input, Name: filepath.Base(key), Folder: s.byPath[key][""] == nil}
+	for _, f := range s.byPath[key] {
+		planned.Size += f.Size
+		planned.LargestFile = max(planned.LargestFile, f.Size)
+	}
+
+	if s.largest == nil {
+		s.largest = map[string]userapi.PlannedFile{}
+	}
+	if planned.LargestFile > s.largest[input].LargestFile {
+		s.largest[input] = planned
+	}
 }
 
 // readEach reads the values of --each. It finds files here; the server expands ranges.

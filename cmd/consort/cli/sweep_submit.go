@@ -108,6 +108,9 @@ func (a *App) submitSweep(cmd *cobra.Command, c *userapi.Client, code string, f 
 	if err != nil {
 		return err
 	}
+	if err := c.CheckSizes(ctx, r.Definition, slices.Collect(maps.Values(files.largest))); err != nil {
+		return err
+	}
 	if r.Files, err = files.describe(ctx); err != nil {
 		return err
 	}
@@ -136,9 +139,11 @@ func (a *App) submitSweep(cmd *cobra.Command, c *userapi.Client, code string, f 
 
 func explainSweepError(err error, code string) error {
 	switch {
-	case mayHaveSucceeded(err):
+	case errors.Is(err, userapi.ErrInDoubt):
 		return &advice{err, "The sweep may or may not have been created. Run the same command again: it does only " +
 			"what is missing."}
+	case userapi.IsTemporary(err):
+		return &advice{err, "Run the same command again: it does only what is missing."}
 	case httpStatus(err) == 400:
 		return &advice{err, "Nothing was started. See the parameters and inputs with: consort definition show " + code}
 	}

@@ -155,7 +155,7 @@ var rules = []rule{
 	{jobs.ErrBusy, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{content.ErrNotSafe, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{content.ErrAway, http.StatusServiceUnavailable, siteapi.CodeBusy},
-	{content.ErrDiskLow, http.StatusServiceUnavailable, siteapi.CodeBusy},
+	{content.ErrDiskLow, http.StatusServiceUnavailable, userapi.CodeNoRoom},
 	{replica.ErrOverloaded, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{replica.ErrNotLeader, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{replica.ErrStopped, http.StatusServiceUnavailable, siteapi.CodeBusy},

@@ -34,7 +34,7 @@ func TestClassify(t *testing.T) {
 		{command.ErrKeyConflict, 409, "conflict"},
 		{command.ErrNotFound, 404, "not-found"},
 		{definitions.ErrNotFound, 404, "not-found"},
-		{content.ErrDiskLow, 503, "busy"},
+		{content.ErrDiskLow, 503, "no-room"},
 		{replica.ErrUnknown, 503, "unknown"},
 		{context.Canceled, 503, "busy"},
 		{fiber.ErrMethodNotAllowed, 405, "method-not-allowed"},

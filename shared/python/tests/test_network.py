@@ -90,6 +90,28 @@ def test_download_waits_for_a_result_on_its_way(proxy, capsys):
     assert capsys.readouterr().err.count("Waiting: it is on its way.\n") == 1
 
 
+def test_submit_waits_for_room(proxy, capsys):
+    code = consort.connect(proxy.url, retry_for=0)["probe"]
+    left = [3]
+
+    def no_room(answer):
+        if answer.path.endswith("/jobs") and left[0]:
+            left[0] -= 1
+            answer.status, answer.body = 503, b'{"code": "no-room", "detail": "the disk is full; try again later"}'
+
+    proxy.change = no_room
+    code(text="x").wait()
+    assert left == [0]
+    assert capsys.readouterr().err.count("Waiting: the disk is full.\n") == 1
+
+
+def test_huge_file_of_a_sweep_is_not_read(c, name):
+    with open("huge.csv", "wb") as file:
+        file.truncate(2 << 40)
+    with pytest.raises(consort.Refused, match="huge.csv"):
+        c["periodogram"].sweep(name=name, each={"series": [Path("huge.csv")]})
+
+
 def test_rows_share_a_round_trip(proxy, name):
     sweep = consort.connect(proxy.url, retry_for=0)["probe"].sweep(name=name, each={"text": ["a", "b", "c"]})
     all_have_asked = threading.Barrier(3, timeout=MINUTES)

@@ -49,8 +49,8 @@ class Temporary(Unreachable):
         self.seconds, self.is_of_node, self.code = seconds, is_of_node, code
 
 
-class OnItsWay(Temporary):
-    """A result has stayed at its site, which is sending it."""
+class Waiting(Temporary):
+    """A wait without a time limit: for a result that its site is sending, or for room at the server."""
 
 
 # By their ids. An object that comes back from another process finds the connection, and so the token, that it had.
@@ -179,7 +179,9 @@ class Connection:
             try:
                 self._check_level(node)
                 return self._send_once(method, node, target, read, options)
-            except OnItsWay as error:
+            except Waiting as error:
+                if error.code == "no-room" and self._nodes.leave(node) and tries < len(self._nodes):
+                    continue
                 if not is_announced:
                     print(f"Waiting: {str(error).removesuffix('; try again later')}.", file=sys.stderr)
                 first_error, is_announced, pause = None, True, error.seconds
@@ -299,7 +301,7 @@ def _problem(node: str, answer: requests.Response) -> ConsortError:
 
     if status in _TEMPORARY:
         seconds = re.fullmatch(r"[0-9]+", answer.headers.get("Retry-After", ""))
-        kind = OnItsWay if problem.get("code") == "on-its-way" else Temporary
+        kind = Waiting if problem.get("code") in ("on-its-way", "no-room") else Temporary
         return kind(message, int(seconds[0]) if seconds else 0, status != 429, problem.get("code", ""))
     if status < 400:
         return ConsortError(

@@ -127,6 +127,20 @@ class SweepFiles:
         self._uploads[key] = upload
         return key
 
+    def check_size(self, connection: Connection, definition: str) -> None:
+        """Raise the refusal of a file that is too large for the server, before the file is read."""
+        files = [(u.size, u.name) for u in self._uploads.values() if u.content is not None]
+        files += [(content.size, name) for u in self._uploads.values() for name, content in u.members.items()]
+        size, name = max(files, default=(0, ""))
+        if size < _CHECKED_SIZE:
+            return
+        try:
+            check = {"definition": definition, "files": [{"name": name, "size": size}]}
+            connection.post(path("uploads", "check"), check)
+        except Refused as error:
+            if error.code == "too-large":  # the quota is checked later: the server may have the file already
+                raise
+
     def describe(self) -> dict[str, Json]:
         return {key: self._describe(upload) for key, upload in self._uploads.items()}
 
@@ -146,6 +160,7 @@ class SweepFiles:
 
 
 def submit_sweep(connection: Connection, request: Json, files: SweepFiles) -> Json:
+    files.check_size(connection, request["definition"])
     request = {**request, "files": files.describe()}
     if sum(file["size"] for file in request["files"].values()) >= _CHECKED_SIZE:
         _post_sweep(connection, {**request, "dryRun": True})
