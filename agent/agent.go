@@ -174,6 +174,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		a.logger.Warn("cannot record this start of the agent in its state directory", "error", err)
 	}
 
+	rt.Ballast.Path = state("room")
 	rt.Audit = audit.Open(state("audit.jsonl"), a.logger)
 	opened = append(opened, rt.Audit.Close)
 
@@ -202,7 +203,8 @@ func (a *Agent) openAll() (_ func() error, err error) {
 
 	answered := a.warnIfSilent()
 	rt.WorkFolder, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All())
-	a.work.ask(rt.WorkFolder, rt.Cache)
+	rt.Disk = rt.Cache.DiskOf(rt.WorkFolder)
+	a.work.ask(&rt.Services)
 	answered()
 	if err != nil {
 		return nil, err
@@ -252,7 +254,6 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 		},
 		PackageFolder: a.cfg.CreatePackageFolder,
 		Logger:        a.logger,
-		DiskNeed:      func() job.DiskNeed { return attempt.SumDiskNeed(a.allAttempts()) },
 		Wrapper:       batchSystems[a.cfg.Batch.System].wrapper, Capabilities: a.capabilities,
 	}
 	return rt

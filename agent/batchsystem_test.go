@@ -11,6 +11,7 @@ import (
 	"consort/agent/attempt"
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
+	"consort/agent/disk"
 	"consort/agent/staging"
 )
 
@@ -41,7 +42,7 @@ func (fourNodes) Capacity(context.Context) (batch.Capacity, error) {
 
 func TestOfferedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rt := &attempt.Runtime{Services: job.Services{WorkFolder: t.TempDir(), Cache: new(staging.Cache)}}
+		rt := &attempt.Runtime{Services: job.Services{Disk: disk.Unlimited(), WorkFolder: t.TempDir(), Cache: new(staging.Cache)}}
 		a := &Agent{rt: rt, batch: batch.NewTracker(batch.TrackerConfig{System: fourNodes{}})}
 		go a.batch.Run(t.Context())
 		synctest.Wait()

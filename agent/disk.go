@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"math/bits"
 	"slices"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 
 	"consort/agent/attempt"
 	"consort/agent/staging"
+	"consort/shared/room"
 )
 
 // defaultMinFree is the free disk space in bytes below which the agent accepts no jobs. A disk with a tenth of its
@@ -36,6 +36,7 @@ func (a *Agent) stateSpace() unix.Statfs_t {
 const recountGap = time.Hour
 
 // watchCache shrinks the cache when its disk fills up, for example because a code writes more than it has asked for.
+// It restores the journal's ballast when there is room again.
 func (a *Agent) watchCache(ctx context.Context) {
 	for counted := time.Now(); ; {
 		if time.Since(counted) > recountGap {
@@ -43,6 +44,7 @@ func (a *Agent) watchCache(ctx context.Context) {
 			counted = time.Now()
 		}
 		a.rt.Cache.KeepMinFree()
+		a.rt.Ballast.Restore(func() bool { return !staging.IsNearlyFull(spaceOf(a.cfg.State), a.cfg.MinFree) })
 		if a.rest.Sleep(ctx, workCheckGap, longRestingGap) != nil {
 			return
 		}
@@ -58,11 +60,8 @@ func spaceOf(dir string) (disk unix.Statfs_t) {
 // freeSpace returns how many bytes this account can write to a file system.
 func freeSpace(disk unix.Statfs_t) int64 { return int64(disk.Bavail) * disk.Bsize }
 
-// roundDown sets all but the four highest bits of n to 0. Free space always changes. The coordinators compute which jobs
-// fit again only if the rounded value has changed.
-func roundDown(n int64) int64 {
-	shift := max(0, bits.Len64(uint64(n))-4)
-	return n >> shift << shift
+func inBytes(disk unix.Statfs_t) room.Disk {
+	return room.Disk{Free: freeSpace(disk), Size: int64(disk.Blocks) * disk.Bsize}
 }
 
 // networkFileSystems has the names of file systems that several machines mount, by their type in statfs(2).

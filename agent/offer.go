@@ -20,7 +20,7 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 		Nodes: max(1, part.Nodes), GPUs: part.GPUs, MaxSeconds: int64(part.LongestWall.Seconds()),
 		NodeCores: part.NodeCores, NodeGPUs: part.NodeGPUs, NodeMemoryBytes: part.NodeMemory,
 		Limits:       part.Limits,
-		ScratchBytes: roundDown(freeSpace(a.workSpace())),
+		ScratchBytes: siteapi.RoundDisk(freeSpace(a.workSpace())),
 		Features:     append(siteapi.FeatureLevels(definition.KnownLevel), siteapi.FeatureUnpack),
 	}
 	if len(part.Kinds) > 1 && len(part.Kinds) <= siteapi.MaxKinds { // one kind is like the largest node
@@ -64,6 +64,7 @@ func (a *Agent) totalCapacity() siteapi.Capacity {
 func (a *Agent) offer() policySummary {
 	s := a.policy.summary()
 	s.exposure, s.suspects = a.knownExposure(s.sandboxes), a.suspectedNodes()
+	s.disk = a.rt.Disk.Offer(inBytes(a.workSpace()))
 	s.environments = a.rt.Environments.Known()
 	if drained, reason := status.Drained(a.cfg.State); drained {
 		s.drain, s.problem = true, siteapi.ProblemDrained

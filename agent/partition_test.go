@@ -11,6 +11,7 @@ import (
 	"consort/agent/attempt"
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
+	"consort/agent/disk"
 	"consort/agent/environment"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -40,7 +41,7 @@ func TestPartitionRules(t *testing.T) {
 	testenv.WaitFor(t, "the partitions", func() bool { return len(tracker.Capacity().Partitions) > 0 })
 	a := &Agent{
 		cfg: Config{State: dir, Work: dir}, logger: logger, batch: tracker,
-		rt:     &attempt.Runtime{Services: job.Services{WorkFolder: dir, Cache: new(staging.Cache), Environments: new(environment.Store)}},
+		rt:     &attempt.Runtime{Services: job.Services{Disk: disk.Unlimited(), WorkFolder: dir, Cache: new(staging.Cache), Environments: new(environment.Store)}},
 		policy: openPolicy(path, dir, func(batch.Placement) error { return nil }, logger),
 	}
 	a.rt.Slots = a.newSlots()

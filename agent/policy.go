@@ -322,6 +322,7 @@ type policySummary struct {
 	drain      bool   // true: no job is accepted
 	problem    string // why
 	exposure   Exposure
+	disk       siteapi.DiskOffer
 	suspects   []siteapi.Suspect
 
 	packages     *policy.Packages

@@ -61,6 +61,7 @@ func TestFullJournalAfterSubmit(t *testing.T) {
 	var submits atomic.Int32
 	w.observeSubmits(func(ctx context.Context, system batch.System, spec batch.Spec) batch.Result {
 		if submits.Add(1) == 1 {
+			_ = os.Remove(filepath.Join(w.cfg.State, "room")) // with the ballast, the second write would succeed
 			if err := os.WriteFile(filler, make([]byte, 9<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 				t.Errorf("fill the disk: %v, want %v", err, syscall.ENOSPC)
 			}

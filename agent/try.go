@@ -98,6 +98,7 @@ func (a *Agent) openAlone(ctx context.Context, state, work string, opened *close
 	if err != nil {
 		return err
 	}
+	a.rt.Disk = a.rt.Cache.DiskOf(work)
 	if err := a.openBatch(filepath.Join(state, "batch"), opened); err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"consort/agent/staging"
+	"consort/agent/attempt/job"
 	"consort/shared/siteapi"
 )
 
@@ -29,15 +29,16 @@ type workDisk struct {
 	asked    time.Time // when the open question was asked; zero: there is none
 }
 
-// ask asks the file system of a folder, and waits for its answer.
-func (w *workDisk) ask(dir string, cache *staging.Cache) {
+// ask asks the file system of the work folder, and waits for its answer.
+func (w *workDisk) ask(site *job.Services) {
 	w.mu.Lock()
 	w.asked = time.Now()
 	w.mu.Unlock()
 
 	var disk unix.Statfs_t
-	err := unix.Statfs(dir, &disk)
-	cache.CountAsFree(dir, &disk)
+	err := unix.Statfs(site.WorkFolder, &disk)
+	site.Disk.Observe(inBytes(disk))
+	site.Cache.CountAsFree(site.WorkFolder, &disk)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.answered, w.disk, w.err, w.asked = true, disk, err, time.Time{}
@@ -58,7 +59,7 @@ func (a *Agent) workSpace() unix.Statfs_t {
 	answered := w.answered
 	w.mu.Unlock()
 	if !answered {
-		w.ask(a.rt.WorkFolder, a.rt.Cache)
+		w.ask(&a.rt.Services)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -87,7 +88,7 @@ func (a *Agent) watchWorkFolder() (wait func()) {
 	go func() {
 		defer close(ended)
 		for a.rest.Sleep(ctx, workCheckGap, restingGap) == nil {
-			a.work.ask(a.rt.WorkFolder, a.rt.Cache)
+			a.work.ask(&a.rt.Services)
 		}
 	}()
 	return func() {

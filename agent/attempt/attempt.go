@@ -114,6 +114,7 @@ func Accept(rt *Runtime, lease siteapi.Lease) (*Attempt, error) {
 	a.recovered = lease.Adopt
 	if err := a.save(stage, rt.Journal.PutUnsynced, func(r *record) { r.Facts = facts }); err != nil {
 		a.job.Slot.Remove()
+		a.job.Room.Remove()
 		a.turn.Leave()
 		a.updateIntent(false)
 		return nil, err
@@ -122,7 +123,7 @@ func Accept(rt *Runtime, lease siteapi.Lease) (*Attempt, error) {
 	return a, nil
 }
 
-// FromEntry returns the attempt of a journal entry, and adds it to the site's slots.
+// FromEntry returns the attempt of a journal entry, and adds it to the site's slots and disk.
 func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	j := &job.Job{Services: &rt.Services, Notes: new(job.Notes)}
 	if err := json.Unmarshal(entry.Lease, &j.Lease); err != nil {
@@ -151,6 +152,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 	if j.Lease.ForSlurm == nil {
 		j.Slot = rt.Slots.Add(j.Ref(), needs, slotPhase(r))
 	}
+	j.Room = rt.Disk.Add(j.Dir.Size)
 	j.Notes.Restore(r.Facts.CodedNotes())
 	j.Notes.Limit(r.Stage == journal.Leased)
 
@@ -159,6 +161,7 @@ func FromEntry(rt *Runtime, entry journal.Entry) (*Attempt, error) {
 		wake: make(chan struct{}, 1), confirmed: make(chan struct{}), endStep: func(error) {},
 	}
 	a.current.Store(r)
+	a.holdRoom(r)
 	j.WatchInstall = a.watchInstall
 	a.steps = steps.New(j, a.turn, siteAttempts{rt})
 	a.steps.Resume(r.Prepared, r.Plan)

@@ -21,6 +21,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
+	"consort/agent/disk"
 	"consort/agent/journal"
 	"consort/agent/slots"
 	"consort/shared/definition"
@@ -40,7 +41,7 @@ func newAttempt(t *testing.T) *Attempt {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Site: "meudon", Definitions: new(job.Definitions), Logger: slog.New(slog.DiscardHandler)}}
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{Disk: disk.Unlimited(), WorkFolder: t.TempDir(), Site: "meudon", Definitions: new(job.Definitions), Logger: slog.New(slog.DiscardHandler)}}
 	a, err := FromEntry(rt, journal.Entry{Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: data})
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +60,7 @@ func write(t *testing.T, path, text string) {
 }
 
 func TestFromEntryRefusesOtherEntries(t *testing.T) {
-	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{Disk: disk.Unlimited(), WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
 	for name, e := range map[string]journal.Entry{
 		"no lease":      {Job: jobID, Epoch: 1, Stage: journal.Leased},
 		"another job":   {Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: []byte(`{"job":"x","epoch":1}`)},
@@ -221,7 +222,7 @@ func FuzzRecover(f *testing.F) {
 	f.Add([]byte(`{"job":"`+jobID+`","epoch":1}`), []byte(`{"facts":{}}`))
 	f.Add([]byte(`{"job":"../../x","epoch":1}`), []byte(`{}`))
 	f.Fuzz(func(t *testing.T, lease, data []byte) {
-		rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: "/nonexistent", Logger: slog.New(slog.DiscardHandler)}}
+		rt := &Runtime{Slots: fourSlots(), Services: job.Services{Disk: disk.Unlimited(), WorkFolder: "/nonexistent", Logger: slog.New(slog.DiscardHandler)}}
 		a, err := FromEntry(rt, journal.Entry{Job: jobID, Epoch: 1, Stage: journal.Leased, Lease: lease, Data: data})
 		if err != nil {
 			return
@@ -301,7 +302,7 @@ func TestShrunkSlotAfterRestart(t *testing.T) {
 
 // TestRefusedAttemptBlocksNobody: the journal cannot be written, as on a full disk, and the agent keeps running.
 func TestRefusedAttemptBlocksNobody(t *testing.T) {
-	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{Disk: disk.Unlimited(), WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
 	var err error
 	rt.Journal, err = journal.Open(journal.Config{Dir: t.TempDir(), Cluster: "c", Site: "s"})
 	if err != nil || rt.Journal.Close() != nil {

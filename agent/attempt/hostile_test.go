@@ -137,7 +137,6 @@ func placeTestInput(t *testing.T, a *Attempt) error {
 		t.Fatal(err)
 	}
 	a.rt.Cache = cache
-	a.rt.DiskNeed = func() job.DiskNeed { return job.DiskNeed{} }
 	a.job.Lease.Inputs = []siteapi.Input{{Name: "data", SHA256: sha, Size: size}}
 	bundle := &definition.Bundle{Definition: &definition.Definition{Inputs: []definition.Input{{Name: "data", File: "data.txt"}}}}
 	_, err = a.steps.Inputs.Place(t.Context(), bundle, new(job.Permission), a.job.Dir.Work())

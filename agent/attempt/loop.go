@@ -67,7 +67,7 @@ func (a *Attempt) Run(ctx context.Context) error {
 
 		a.job.Logger.Warn("cannot complete a step of the attempt; trying again", "stage", stage, "error", err)
 		noteError(err)
-		a.rt.ClearCacheAfter(err)
+		a.rt.makeRoomAfter(err)
 		if err := a.waitForRetry(ctx, &pause); err != nil {
 			return err
 		}

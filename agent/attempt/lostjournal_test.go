@@ -14,6 +14,7 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
+	"consort/agent/disk"
 	"consort/agent/journal"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
@@ -101,7 +102,7 @@ func TestOtherRun(t *testing.T) {
 	changed := adopted
 	changed.Parameters = []siteapi.Parameter{{Name: "n", Values: []string{"another value"}}}
 
-	unreadable := &Runtime{Services: job.Services{WorkFolder: os.DevNull}}
+	unreadable := &Runtime{Services: job.Services{Disk: disk.Unlimited(), WorkFolder: os.DevNull}}
 	if HasOtherRun(a.rt, fresh) || HasOtherRun(unreadable, fresh) {
 		t.Error("a folder that was only staged, or that cannot be read, counts as that of another run")
 	}
@@ -143,7 +144,7 @@ func TestReadEntry(t *testing.T) {
 }
 
 func TestFindUnclaimed(t *testing.T) {
-	rt := &Runtime{Slots: fourSlots(), Services: job.Services{WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
+	rt := &Runtime{Slots: fourSlots(), Services: job.Services{Disk: disk.Unlimited(), WorkFolder: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}}
 	known, other := siteapi.AttemptRef{Job: jobID, Epoch: 1}, siteapi.AttemptRef{Job: jobID, Epoch: 2}
 	for _, name := range []string{jobdir.Name(known), jobdir.Name(other), "notes", jobID, jobID + "-0", jobID + "-02", jobID + "-x"} {
 		if err := os.Mkdir(filepath.Join(rt.WorkFolder, name), 0o700); err != nil {

@@ -3,14 +3,12 @@ package attempt
 import (
 	"context"
 	"errors"
-	"time"
 
 	"consort/agent/attempt/job"
+	"consort/agent/attempt/launch"
 	"consort/agent/attempt/steps"
 	"consort/agent/batch"
 	"consort/agent/journal"
-	"consort/shared/definition"
-	"consort/shared/retry"
 	"consort/shared/wake"
 )
 
@@ -33,13 +31,10 @@ func (a *Attempt) prepareAndConfirm(ctx context.Context) error {
 	if err := a.rt.Stays.Discard(a.Ref()); err != nil {
 		return err
 	}
-	if prepared.Plan, err = a.steps.Launch().AwaitTurn(ctx, prepared.Plan); err != nil {
+	if prepared.Plan, err = a.awaitTurn(ctx, prepared.Plan); err != nil {
 		return err
 	}
 	if err := a.awaitSlot(ctx, &prepared.Plan); err != nil {
-		return err
-	}
-	if err := a.awaitScratch(ctx); err != nil {
 		return err
 	}
 	if err := a.savePrepared(prepared); err != nil {
@@ -78,8 +73,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (prepared steps.Prepared, e
 		return prepared, err
 	}
 
-	a.job.Logger.Warn("the disk is full; trying again", "error", err)
-	a.rt.ClearCacheAfter(err)
+	a.job.Logger.Warn("the disk has too little room for a job; trying again", "error", err)
 	if err := wake.Await(ctx, a.confirmed); err != nil {
 		return prepared, err
 	}
@@ -88,77 +82,14 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (prepared steps.Prepared, e
 	return prepared, err
 }
 
-// scratchCheckGap is the time between two looks at the disk, while a job waits for its scratch space.
-const scratchCheckGap = 250 * time.Millisecond
-
-// awaitScratch waits while ended jobs occupy the scratch space that the job has asked for. They pass on their slots at
-// once, but keep their files until the coordinators have their results.
-func (a *Attempt) awaitScratch(ctx context.Context) error {
-	if !a.lacksScratch() {
-		return nil
+// awaitTurn is Launch.AwaitTurn. The job lends its scratch space meanwhile, because the earlier jobs may need that room.
+func (a *Attempt) awaitTurn(ctx context.Context, p launch.Plan) (launch.Plan, error) {
+	if p.KeepsOrder() {
+		a.job.Room.Pause()
 	}
-
-	a.slow = slowState{} // an earlier wait may have reported another reason
-	defer a.reportIfSlow(ctx, "staging", "waits for disk space, until the results of other jobs are uploaded")()
-	for a.lacksScratch() {
-		if retry.Sleep(ctx, scratchCheckGap) != nil {
-			return context.Cause(ctx)
-		}
+	p, err := a.steps.Launch().AwaitTurn(ctx, p)
+	if err != nil {
+		return p, err
 	}
-	return nil
-}
-
-// lacksScratch reports whether the disk is too full for the job, and will get room when ended jobs are removed.
-func (a *Attempt) lacksScratch() bool {
-	if a.scratch() == 0 || a.hasDefaultScratch() {
-		return false
-	}
-	all := a.rt.DiskNeed()
-	if all.Ended == 0 {
-		return false
-	}
-
-	// At a large site, the other jobs often ask for more than the disk has. They count only as far as waiting can help.
-	others := max(0, all.InSlots-a.scratch())
-	need := a.scratch() + min(others, all.Ended)
-	a.rt.MakeRoomIn(a.rt.WorkFolder, need)
-	return a.rt.Cache.LacksRoom(a.rt.WorkFolder, need)
-}
-
-// scratch returns the scratch space that the job has asked for, on all its nodes.
-func (a *Attempt) scratch() int64 {
-	asked := a.job.Lease.Resources
-	return asked.ScratchBytes * int64(max(1, asked.Nodes))
-}
-
-func (a *Attempt) hasDefaultScratch() bool {
-	return a.job.Lease.Resources.ScratchBytes == definition.DefaultSize
-}
-
-// SumDiskNeed returns what some attempts need together. The default scratch space counts only once: most codes that do not
-// name their need use almost none, and a site with many slots could otherwise cache nothing.
-func SumDiskNeed(attempts []*Attempt) (sum job.DiskNeed) {
-	var byDefault int64
-	for _, a := range attempts {
-		r, scratch := a.record(), a.scratch()
-		if !r.Facts.Ended.IsZero() {
-			sum.Ended += scratch
-			continue
-		}
-		if isReported(r.Stage) {
-			continue
-		}
-
-		sum.Inputs += a.steps.Inputs.Placing()
-		if a.hasDefaultScratch() {
-			byDefault = max(byDefault, scratch)
-			continue
-		}
-		sum.Scratch += scratch
-		if a.job.Slot.State().IsHeld {
-			sum.InSlots += scratch
-		}
-	}
-	sum.Scratch += byDefault
-	return sum
+	return p, a.job.Room.Grow(0) // after an error, the step is repeated
 }

@@ -71,6 +71,9 @@ func (a *Attempt) describeWait() string {
 	}
 
 	slot := a.job.Slot.State()
+	if !a.job.Room.WaitsSince().IsZero() {
+		return waited + " for disk space"
+	}
 	if a.queue.readySince(slot).IsZero() {
 		return waited + " for the installation of its packages"
 	}

@@ -100,11 +100,23 @@ func (a *Attempt) save(stage journal.Stage, write func(journal.Entry) error, cha
 		a.job.Slot.Shrink()
 	}
 	a.job.Slot.Advance(slotPhase(&r))
+	if stage != journal.Leased {
+		a.holdRoom(&r)
+	}
 	a.job.Notes.Limit(stage == journal.Leased)
 	if stage != before {
 		a.job.Logger.Debug("attempt", "stage", stage)
 	}
 	return nil
+}
+
+// holdRoom keeps the scratch space of a prepared job for as long as its code may run.
+func (a *Attempt) holdRoom(r *record) {
+	if !r.mayRun() || isReported(r.Stage) {
+		a.job.Room.Release()
+		return
+	}
+	a.job.Room.Keep(a.job.InputBytes(r.PlacedBytes), a.job.Scratch())
 }
 
 // amend adds to the record what a repeated step would find again. The next save writes it to the journal.

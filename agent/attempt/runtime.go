@@ -13,6 +13,7 @@ import (
 	"consort/agent/attempt/workspace"
 	"consort/agent/audit"
 	"consort/agent/batch"
+	"consort/agent/disk"
 	"consort/agent/journal"
 	"consort/agent/kept"
 	"consort/agent/slots"
@@ -31,6 +32,7 @@ type Runtime struct {
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
 
 	Journal   *journal.Journal
+	Ballast   disk.Ballast // on the journal's disk
 	Slots     *slots.Table
 	Audit     *audit.Log
 	Kept      *kept.Folders // nil at a shared site
@@ -42,6 +44,16 @@ type Runtime struct {
 
 	running atomic.Int64 // attempts in Run
 	order   launch.Order
+}
+
+// makeRoomAfter frees what it can if a step has met a full disk, so that attempts can end.
+func (rt *Runtime) makeRoomAfter(err error) {
+	if !job.IsDiskFull(err) || job.IsShortage(err) {
+		return
+	}
+	rt.Disk.Look() // the jobs that fail now are judged when there is room again
+	rt.ClearCacheAfter(err)
+	rt.Ballast.Drop()
 }
 
 // siteAttempts implements workspace.Attempts.

@@ -123,12 +123,12 @@ func (a *Attempt) expectsStart() bool {
 	return a.followed == nil || !a.followed.IsHeld()
 }
 
-// waitsSince returns since when the attempt waits for its start or for its packages, or zero. The caller holds mu.
+// waitsSince returns since when the attempt waits for its start, its packages or room, or zero. The caller holds mu.
 func (a *Attempt) waitsSince() time.Time {
 	if !a.expectsStart() {
 		return time.Time{}
 	}
-	return cmp.Or(a.queue.readySince(a.job.Slot.State()), a.queue.packagesAwaited)
+	return cmp.Or(a.queue.readySince(a.job.Slot.State()), a.queue.packagesAwaited, a.job.Room.WaitsSince())
 }
 
 // onNode describes the job for the search for broken nodes.
@@ -151,7 +151,7 @@ func (a *Attempt) Running() (job suspect.Job, ok bool) {
 // mean wrong input say nothing, and the batch system knows of a node that has failed.
 func (a *Attempt) judgeNode(end batch.Record, result error) {
 	failure, failed := errors.AsType[*job.Failure](result)
-	mayBeNode := failed && (end.Cause == batch.Exited || end.Cause == batch.Unknown) &&
+	mayBeNode := failed && !job.IsDiskFull(result) && (end.Cause == batch.Exited || end.Cause == batch.Unknown) &&
 		(failure.Class == definition.ClassDefinition || failure.Class == definition.ClassSiteTransient)
 	if a.rt.Suspects == nil || result != nil && !mayBeNode {
 		return

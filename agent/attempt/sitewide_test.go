@@ -9,6 +9,7 @@ import (
 
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/launch"
+	"consort/agent/disk"
 	"consort/agent/journal"
 	"consort/agent/slots"
 )
@@ -26,7 +27,7 @@ func TestMoveAfterRestart(t *testing.T) {
 			time.Sleep(90 * time.Second)
 
 			entry := journal.Entry{Stage: journal.Submitting, Lease: []byte("{}"), Data: data}
-			a, err := FromEntry(&Runtime{Slots: fourSlots(), Services: job.Services{Logger: slog.New(slog.DiscardHandler)}}, entry)
+			a, err := FromEntry(&Runtime{Slots: fourSlots(), Services: job.Services{Disk: disk.Unlimited(), Logger: slog.New(slog.DiscardHandler)}}, entry)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
+	"consort/shared/room"
 	"consort/shared/siteapi"
 )
 
@@ -80,6 +81,9 @@ var fullDiskWords = lazyregexp.New(`(?i)no space left|quota|failure writing outp
 
 // isDiskFull reports whether an installation has failed for lack of room. Installers do not always say so.
 func (f Folder) isDiskFull(err error) bool {
+	if lack, isShort := errors.AsType[*room.Shortage](err); isShort {
+		return !lack.Never
+	}
 	failure, isFailure := errors.AsType[*Failure](err)
 	if !isFailure {
 		return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)

@@ -79,8 +79,8 @@ type Request struct {
 	// Job has the placement, resources, run limit and read-only folders for a batch job.
 	Job batch.Spec
 
-	// MakeRoom is told how much disk space a new installation needs. It may be nil.
-	MakeRoom func(bytes int64)
+	// Reserve reserves the disk space of a new installation, until release is called. It may be nil.
+	Reserve func(bytes int64) (release func(), _ error)
 	// Fetch writes a package, and checks its SHA-256. It is called for several at a time.
 	Fetch func(context.Context, packages.Package, io.Writer) error
 	// Started is called when this request has started an installer. On the login node, it has no id.
@@ -236,14 +236,21 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 	r.works()
 	for try := 1; ; try++ {
 		var err error
+		release := func() {}
 		if in.State == siteapi.Installing {
 			err = s.resume(ctx, r, in)
 		} else if err = s.reserve(ctx, r, in); err == nil {
-			err = s.begin(ctx, r, in)
+			if r.Reserve != nil {
+				release, err = r.Reserve(in.Bytes + packages.Size(r.Environment.Packages))
+			}
+			if err == nil {
+				err = s.begin(ctx, r, in)
+			}
 		}
 		if err == nil {
 			err = s.complete(ctx, r, in)
 		}
+		release()
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -281,9 +288,6 @@ func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error
 	}
 	if err := r.link(r.Attempt, in.Name); err != nil {
 		return err
-	}
-	if r.MakeRoom != nil {
-		r.MakeRoom(in.Bytes + 2*packages.Size(e.Packages)) // the packages are in the cache, and in the installation
 	}
 	for pause := (retry.Backoff{Max: 10 * time.Second}); ; {
 		s.room.Lock()

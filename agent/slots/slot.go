@@ -113,9 +113,9 @@ func (s *Slot) Release() {
 // Requeue makes the attempt wait for a slot again, behind all others.
 func (s *Slot) Requeue() { s.change(s.enqueue) }
 
-// WaitForServer notes that a download has failed and is being tried again, until end is called. If the slot is
-// released, the site can take one more job meanwhile.
-func (s *Slot) WaitForServer() (end func()) {
+// WaitOutside notes that the attempt waits for the server of an input or for room on the disk, until end is called. If
+// the slot is released, the site can take one more job meanwhile.
+func (s *Slot) WaitOutside() (end func()) {
 	s.change(func() { s.serverWaits++ })
 	return func() { s.change(func() { s.serverWaits-- }) }
 }

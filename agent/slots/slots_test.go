@@ -158,7 +158,7 @@ func TestFree(t *testing.T) {
 	}
 	check("too many unfinished attempts", 0, 0)
 	s.offers.Store(0)
-	end := leased.WaitForServer()
+	end := leased.WaitOutside()
 	check("one waits for a server", 1, 1)
 	if n := s.offers.Load(); n != 1 {
 		t.Errorf("the wait for a server caused %d offers, want 1", n)

@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"consort/agent/disk"
 	"consort/agent/jobfile"
 	"consort/shared/filestamp"
 	"consort/shared/ids"
@@ -38,7 +39,7 @@ var (
 type CacheConfig struct {
 	Dir      string       // created if missing; required; used by one process at a time
 	MaxBytes int64        // of all files; the least recently used are deleted above it; 0: 20 GiB
-	MinFree  int64        // bytes that the agent needs free on the disk; see MakeRoom
+	MinFree  int64        // bytes that the agent needs free on the disk
 	KeepsAll bool         // no file is ever evicted, because none can be fetched again
 	Logger   *slog.Logger // required
 }
@@ -53,6 +54,7 @@ type CacheConfig struct {
 // power cut has damaged is fetched again.
 type Cache struct {
 	cfg    CacheConfig
+	disk   *disk.Disk
 	locks  keyLocks
 	asked  keyLocks // see FetchMissing
 	stamps stamps
@@ -72,6 +74,7 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 	}
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, 20<<30)
 	c := &Cache{cfg: cfg}
+	c.disk = disk.New(c.measure, cfg.MinFree, c)
 	if err := c.createDirs(); err != nil {
 		return nil, fmt.Errorf("make the input cache: %w", err)
 	}
@@ -103,7 +106,7 @@ type Fetch func(ctx context.Context, w io.Writer, offset int64) error
 
 // Get brings the file with this SHA-256 and size in bytes into the cache. If the cache does not have it, Get fetches it
 // once for all concurrent callers, and resumes an interrupted fetch. It fails with ErrMismatch, or with the error of
-// fetch, of the context or of the disk.
+// fetch, of the context or of the disk, which can be a *room.Shortage.
 //
 // The file can be evicted at any later time.
 func (c *Cache) Get(ctx context.Context, sha string, size int64, fetch Fetch) error {
@@ -242,6 +245,7 @@ func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err 
 	defer f.Close()
 
 	w := c.newGrowing(f)
+	defer w.room.Close()
 	if err := write(w); err != nil {
 		return "", 0, err
 	}
@@ -275,6 +279,9 @@ func (c *Cache) Keep(ctx context.Context, sha string, size int64, r io.Reader) e
 	return err
 }
 
+// smallFile is the size up to which Get may use the agent's reserve. A job needs its definition in order to end.
+const smallFile = 1 << 20
+
 // fetch completes the partial file and verifies it. resumed reports whether there was data of an earlier try.
 func (c *Cache) fetch(ctx context.Context, sha string, size int64, fetch Fetch) (resumed bool, err error) {
 	f, err := os.OpenFile(c.part(sha), os.O_RDWR|os.O_CREATE, 0o600)
@@ -289,6 +296,13 @@ func (c *Cache) fetch(ctx context.Context, sha string, size int64, fetch Fetch) 
 	}
 
 	resumed = w.n > 0
+	if size > smallFile {
+		w.room = c.disk.Stream()
+		defer w.room.Close()
+		if err := w.expect(size); err != nil {
+			return resumed, err
+		}
+	}
 	if w.n < size || (w.n == 0 && size == 0) {
 		if err := fetch(ctx, w, w.n); err != nil {
 			if errors.Is(err, ErrMismatch) {
@@ -314,26 +328,33 @@ type verifier struct {
 	sum  hash.Hash
 	n    int64
 	size int64
-
-	cache   *Cache // that makes room while the file grows; nil: the size was known beforehand
-	checkAt int64  // the size at which it does that next
+	room *disk.Stream // nil: it reserves none
 }
 
-// newGrowing returns a verifier for a file whose size is not known.
+// newGrowing returns a verifier for a file whose size is not known. The caller closes its room.
 func (c *Cache) newGrowing(f *os.File) *verifier {
-	return &verifier{f: f, sum: sha256.New(), size: math.MaxInt64, cache: c}
+	return &verifier{f: f, sum: sha256.New(), size: math.MaxInt64, room: c.disk.Stream()}
 }
 
-// roomStep is how many bytes such a file grows between two looks at the free space.
-const roomStep = 4 << 20
+// expect reserves the room for the rest of a file of this size.
+func (v *verifier) expect(size int64) error { return v.roomError(v.room.Expect(max(0, size-v.n))) }
+
+// roomError makes a shortage look like the other errors of the cache's disk.
+func (v *verifier) roomError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fs.PathError{Op: "reserve room for", Path: v.f.Name(), Err: err}
+}
 
 func (v *verifier) Write(b []byte) (int, error) {
 	if int64(len(b)) > v.size-v.n {
 		return 0, fmt.Errorf("more than %d bytes: %w", v.size, ErrMismatch)
 	}
-	if v.cache != nil && v.n >= v.checkAt {
-		v.cache.MakeRoom(roomStep)
-		v.checkAt = v.n + roomStep
+	if v.room != nil {
+		if err := v.room.Use(int64(len(b))); err != nil {
+			return 0, v.roomError(err)
+		}
 	}
 	n, err := v.f.Write(b)
 	v.sum.Write(b[:n])

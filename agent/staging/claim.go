@@ -9,25 +9,15 @@ import (
 )
 
 // Claim stands for a job that has cached files as inputs. The zero value protects no file.
-type Claim struct{ state atomic.Int32 }
-
-const (
-	released int32 = iota
-	preparing
-	prepared
-)
+type Claim struct{ isHeld atomic.Bool }
 
 // Preparing notes that the job is about to copy its files.
-func (c *Claim) Preparing() { c.state.Store(preparing) }
+func (c *Claim) Preparing() { c.isHeld.Store(true) }
 
-// Prepared notes that the job has its own copies.
-func (c *Claim) Prepared() { c.state.Store(prepared) }
+// Release notes that the job has its own copies, or must begin again.
+func (c *Claim) Release() { c.isHeld.Store(false) }
 
-// Release notes that the job has left the site, or must begin again.
-func (c *Claim) Release() { c.state.Store(released) }
-
-func (c *Claim) isPreparing() bool { return c != nil && c.state.Load() == preparing }
-func (c *Claim) isReleased() bool  { return c == nil || c.state.Load() == released }
+func (c *Claim) isPreparing() bool { return c != nil && c.isHeld.Load() }
 
 // claims has the last two jobs that have asked for each file. The zero value is ready.
 type claims struct {
@@ -46,7 +36,7 @@ func (c *claims) add(job *Claim, sha string) {
 		c.bySHA = map[string][2]*Claim{}
 	}
 	if len(c.bySHA) > c.pruneAt {
-		maps.DeleteFunc(c.bySHA, func(_ string, jobs [2]*Claim) bool { return jobs[0].isReleased() && jobs[1].isReleased() })
+		maps.DeleteFunc(c.bySHA, func(_ string, jobs [2]*Claim) bool { return !jobs[0].isPreparing() && !jobs[1].isPreparing() })
 		c.pruneAt = 2*len(c.bySHA) + 1000
 	}
 
@@ -65,10 +55,4 @@ func (c *claims) of(sha string) [2]*Claim {
 func (c *claims) isAwaited(sha string) bool {
 	jobs := c.of(sha)
 	return jobs[0].isPreparing() || jobs[1].isPreparing()
-}
-
-// isInUse is also true for a file that several jobs at the site share, because the next job will probably need it too.
-func (c *claims) isInUse(sha string) bool {
-	jobs := c.of(sha)
-	return c.isAwaited(sha) || !jobs[0].isReleased() && !jobs[1].isReleased()
 }

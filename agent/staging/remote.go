@@ -21,7 +21,7 @@ import (
 // Download is a file from a URL that is in the cache.
 type Download struct {
 	SHA256 string
-	Size   int64  // after an error: how far the download has got
+	Size   int64  // after an error: how far the download has got; after ErrDisk: the least that the file needs
 	Scheme string // of the URL that had the file, after redirects
 	Target string // where redirects have led, without the query; empty: there were none
 	Name   string // that the source gives the file; not safe as a path; may be empty
@@ -62,6 +62,9 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 		o.file, o.err = r.result(ctx)
 	} else if r.part != nil {
 		o.file.Size = r.part.n
+		if errors.Is(o.err, ErrDisk) {
+			o.file.Size = max(r.part.n, r.note.Version.Size)
+		}
 	}
 	if ctx.Err() == nil && !r.note.Version.Private {
 		l.last = o
@@ -117,6 +120,7 @@ func (r *remoteFile) fetch(ctx context.Context) error {
 	}
 	defer f.Close()
 	r.part = r.cache.newGrowing(f)
+	defer r.part.room.Close()
 	if err := r.load(ctx); err != nil {
 		return err
 	}
@@ -251,6 +255,11 @@ func (r *remoteFile) receive(resp *http.Response, body io.Reader) error {
 
 // store adds the rest of the file to the partial file.
 func (r *remoteFile) store(body io.Reader) error {
+	if size := r.note.Version.Size; size > smallFile {
+		if err := r.part.expect(size); err != nil {
+			return diskError(err)
+		}
+	}
 	for {
 		n, err := io.Copy(r.part, io.LimitReader(body, noteInterval))
 		r.note.Bytes, r.note.SHA256 = r.part.n, r.part.sha256()

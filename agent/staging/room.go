@@ -9,10 +9,13 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"consort/agent/disk"
+	"consort/shared/room"
 )
 
 // This file keeps the cache from taking the disk space that jobs need. Its files count as free space (CountAsFree), the
-// oldest go when that space is needed (MakeRoom), and all go after a write has failed for lack of space (Clear).
+// oldest go when that space is needed (Evict), and all go after a write has failed for lack of space (Clear).
 
 // minFreeFiles is the number of inodes that the agent needs free on a disk.
 const minFreeFiles = 10_000
@@ -27,12 +30,12 @@ func IsNearlyFull(disk unix.Statfs_t, minFree int64) bool {
 	return spare.bytes < 0 || spare.files < 0
 }
 
-// spareOn returns how much more is free on a disk than the agent needs. A tenth of a small disk is enough for the agent.
-func spareOn(disk unix.Statfs_t, minFree int64) usage {
-	size, free := int64(disk.Blocks)*disk.Bsize, int64(disk.Bavail)*disk.Bsize
-	spare := usage{bytes: free - min(minFree, size/10), files: math.MaxInt32}
-	if disk.Files > 0 { // Btrfs has no fixed number
-		spare.files = int64(min(disk.Ffree, math.MaxInt32)) - int64(min(minFreeFiles, disk.Files/10))
+// spareOn returns how much more is free on a disk than the agent needs.
+func spareOn(on unix.Statfs_t, minFree int64) usage {
+	size, free := int64(on.Blocks)*on.Bsize, int64(on.Bavail)*on.Bsize
+	spare := usage{bytes: free - disk.Reserve(minFree).On(room.Disk{Size: size}), files: math.MaxInt32}
+	if on.Files > 0 { // Btrfs has no fixed number
+		spare.files = int64(min(on.Ffree, math.MaxInt32)) - int64(min(minFreeFiles, on.Files/10))
 	}
 	return spare
 }
@@ -50,10 +53,24 @@ func (c *Cache) spare() usage {
 	return spareOn(disk, c.cfg.MinFree)
 }
 
-// LacksRoom reports whether a directory's disk has less than so many bytes free, beside what the agent needs.
-func (c *Cache) LacksRoom(dir string, bytes int64) bool {
-	var disk unix.Statfs_t
-	return unix.Statfs(dir, &disk) == nil && disk.Blocks > 0 && spareOn(disk, c.cfg.MinFree).bytes < bytes
+// Disk returns the disk that the cache is on.
+func (c *Cache) Disk() *disk.Disk { return c.disk }
+
+// DiskOf returns the disk of a directory, which may be that of the cache.
+func (c *Cache) DiskOf(dir string) *disk.Disk {
+	if c.SharesDisk(dir) {
+		return c.disk
+	}
+	return disk.New(func() (room.Disk, error) { return room.Measure(dir) }, c.cfg.MinFree, nil)
+}
+
+// measure survives a purge of the cache's directory.
+func (c *Cache) measure() (room.Disk, error) {
+	now, err := room.Measure(c.cfg.Dir)
+	if errors.Is(err, fs.ErrNotExist) && c.createDirs() == nil {
+		return room.Measure(c.cfg.Dir)
+	}
+	return now, err
 }
 
 // SharesDisk reports whether the cache is on the same file system as a directory. It asks only the directory's file
@@ -74,26 +91,34 @@ func (c *Cache) CountAsFree(dir string, disk *unix.Statfs_t) {
 	disk.Ffree += min(uint64(used.files), disk.Files-disk.Ffree)
 }
 
-// MakeRoom deletes the least recently used files until the disk has so many bytes free, beside what the agent needs.
-// Files that are in use stay; see Claim.
-func (c *Cache) MakeRoom(bytes int64) { c.makeRoom(bytes, c.claims.isInUse) }
+// OnDisk implements disk.Cache.
+func (c *Cache) OnDisk() int64 {
+	if c.cfg.KeepsAll {
+		return 0
+	}
+	return c.used.Load().onDisk
+}
 
-// KeepMinFree is MakeRoom for what the agent needs. For that, files that jobs share go too.
-func (c *Cache) KeepMinFree() { c.makeRoom(0, c.claims.isAwaited) }
+// Evict deletes the least recently used files, of so many bytes. Files that a job is about to copy stay; see Claim.
+func (c *Cache) Evict(bytes int64) (hasDeleted bool) {
+	return c.shrink(usage{bytes: bytes, files: -maxCachedFiles})
+}
 
-func (c *Cache) makeRoom(bytes int64, stays func(name string) bool) {
+// KeepMinFree evicts files until the disk has the bytes and inodes free that the agent needs.
+func (c *Cache) KeepMinFree() {
 	if c.used.Load().files == 0 {
 		return
 	}
+	if spare := c.spare(); spare.bytes < 0 || spare.files < 0 {
+		c.shrink(usage{bytes: -spare.bytes, files: -spare.files})
+	}
+}
+
+func (c *Cache) shrink(by usage) (hasDeleted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-
-	spare := c.spare()
-	if spare.bytes >= bytes && spare.files >= 0 {
-		return
-	}
-	limit := func(used usage) usage { return usage{used.bytes + spare.bytes - bytes, used.files + spare.files} }
-	c.evict(limit, stays)
+	limit := func(used usage) usage { return usage{used.bytes - by.bytes, used.files - by.files} }
+	return c.evict(limit, c.claims.isAwaited)
 }
 
 // Clear deletes all files that no job is about to copy, and reports whether there were any. It is for a write that has
@@ -145,7 +170,7 @@ func (c *Cache) IsOwnError(err error) bool {
 
 // RoomForResults returns how many bytes of outputs one attempt may give to Keep. Most results are never used as inputs.
 // So they must neither replace all of the cache nor fill the disk.
-func (c *Cache) RoomForResults() int64 { return c.RoomForFolder(0, 0).left.bytes / 2 }
+func (c *Cache) RoomForResults() int64 { return min(c.RoomForFolder(0).left.bytes, c.disk.Spare()) / 2 }
 
 // Room is how much of one folder may enter the cache. A larger folder would evict its own files, so its remaining files
 // bypass the cache. The methods can be called concurrently.
@@ -155,16 +180,16 @@ type Room struct {
 	inCache usage // for all files, by the cache's own limits
 }
 
-// RoomForFolder returns the room for a folder whose job needs so many bytes and files on the cache's disk.
-func (c *Cache) RoomForFolder(jobBytes, jobFiles int64) *Room {
-	spare := c.spare()
+// RoomForFolder returns the room for a folder whose job needs so many files on the cache's disk.
+func (c *Cache) RoomForFolder(jobFiles int64) *Room {
+	spare := usage{bytes: c.disk.Available(), files: c.spare().files}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.isShort() {
 		return &Room{}
 	}
 	return &Room{
-		left:    usage{bytes: min(spare.bytes-jobBytes, c.cfg.MaxBytes), files: spare.files - jobFiles},
+		left:    usage{bytes: min(spare.bytes, c.cfg.MaxBytes), files: spare.files - jobFiles},
 		inCache: usage{bytes: c.cfg.MaxBytes, files: filesAfterEviction},
 	}
 }

@@ -65,22 +65,26 @@ func TestOldestFilesMakeRoom(t *testing.T) {
 		t.Errorf("%d of %d blocks count as free, want all", disk.Bavail, disk.Blocks)
 	}
 
-	c.MakeRoom(2 * mib)
+	reserve := func(bytes int64) error {
+		release, err := c.Disk().Claim(bytes)
+		release()
+		return err
+	}
+	check(t, reserve(2*mib))
 	wantCached("a need that fits", true, true, true, true)
 	c.Find(sums[0])
-	c.MakeRoom(4 * mib)
+	check(t, reserve(4*mib))
 	wantCached("a need of one more file", true, false, true, true)
+	if reserve(19*mib) == nil {
+		t.Error("19 MiB were reserved, want that the agent keeps 2 of 20")
+	}
+	wantCached("a need that never fits", true, false, true, true)
 
-	var first, second, next Claim
-	first.Prepared()
-	second.Prepared()
+	var next Claim
 	next.Preparing()
-	c.Claim(&first, sums[0])
-	c.Claim(&second, sums[0])
-	c.Claim(&first, sums[2])
 	c.Claim(&next, sums[3])
-	c.MakeRoom(100 * mib)
-	wantCached("a need that spares a shared and an awaited file", true, false, false, true)
+	check(t, reserve(9*mib))
+	wantCached("a need that spares an awaited file", true, false, false, true)
 	c.Clear(false)
 	wantCached("a full disk", false, false, false, true)
 
@@ -113,7 +117,7 @@ func TestCacheStaysEmptyAfterQuotaError(t *testing.T) {
 		for _, wantKept := range []bool{false, true} {
 			check(t, c.Put(awaited))
 			c.ClearIfShort()
-			got := []bool{c.Has(sha(awaited)), c.RoomForFolder(0, 0).Take(1), c.RoomForResults() > 0}
+			got := []bool{c.Has(sha(awaited)), c.RoomForFolder(0).Take(1), c.RoomForResults() > 0}
 			if slices.Contains(got, !wantKept) {
 				t.Errorf("an input, a file of a folder and a result are kept: got %v, want all %v", got, wantKept)
 			}
@@ -124,7 +128,7 @@ func TestCacheStaysEmptyAfterQuotaError(t *testing.T) {
 
 func TestFolderLeavesRoomForItsJob(t *testing.T) {
 	c := newCache(t, 0)
-	if c.RoomForFolder(1<<60, 0).Take(1) || c.RoomForFolder(0, 1<<60).Take(1) {
-		t.Error("a file fits, although the job needs all space or all inodes")
+	if c.RoomForFolder(1 << 60).Take(1) {
+		t.Error("a file fits, although the job needs all inodes")
 	}
 }

@@ -50,7 +50,11 @@ func (m *Meter) Watch(bytes func() int64) (stop func()) {
 	return func() { m.watched.Delete(&bytes) }
 }
 
-func (m *Meter) read() int64 {
+// Bytes returns the count.
+func (m *Meter) Bytes() int64 {
+	if m == nil {
+		return 0
+	}
 	sum := m.done.Load()
 	for bytes := range m.watched.Range {
 		sum += (*bytes.(*func() int64))()
@@ -69,7 +73,7 @@ func Show(
 	reports.Go(func() {
 		isShown := false
 		for retry.Sleep(running, reportEvery) == nil {
-			if done := m.read(); done > 0 || total > 0 {
+			if done := m.Bytes(); done > 0 || total > 0 {
 				send(running, describe(verb, done, total))
 				isShown = true
 			}

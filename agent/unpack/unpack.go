@@ -7,6 +7,7 @@ import (
 	"archive/zip"
 	"bufio"
 	"bytes"
+	"cmp"
 	"compress/bzip2"
 	"compress/gzip"
 	"context"
@@ -64,6 +65,9 @@ type Budget struct {
 	// Compose joins letters and their accents in names (Unicode NFC). macOS stores them apart, but there a name as it is
 	// typed finds the file.
 	Compose bool
+	// Room is called before a file is written, and may refuse it. Then nothing more is written, but Room is still told
+	// the other files, so that the caller learns what all need. It may be nil.
+	Room func(size int64) error
 
 	mu               sync.Mutex
 	bytes, overRatio int64 // so far
@@ -71,7 +75,7 @@ type Budget struct {
 }
 
 // Into unpacks src into the empty folder dst. The format is detected from the content. It fails with ErrInvalid,
-// ErrTooLarge, or an error of the context or the disk, and then leaves some files.
+// ErrTooLarge, or an error of the context, the disk or Room, and then leaves some files.
 func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) (Changes, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -91,6 +95,8 @@ func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) (
 	switch {
 	case ctx.Err() != nil:
 		return Changes{}, context.Cause(ctx)
+	case err == nil && u.noRoom != nil:
+		return u.changes, u.noRoom
 	case err == nil, errors.Is(err, ErrTooLarge), errors.As(err, &disk):
 		return u.changes, err
 	}
@@ -125,6 +131,7 @@ type unpacker struct {
 	isFolder map[pathKey]bool // for each path that was created
 	left     int64            // bytes that may still be written
 	tooLarge error            // when there are more
+	noRoom   error            // the first one of Budget.Room
 	changes  Changes
 }
 
@@ -307,6 +314,12 @@ func (u *unpacker) add(name string, info fs.FileInfo, content io.Reader) error {
 
 	if err := u.reserve(name, false); err != nil {
 		return err
+	}
+	if u.budget.Room != nil {
+		u.noRoom = cmp.Or(u.noRoom, u.budget.Room(info.Size()))
+	}
+	if u.noRoom != nil {
+		return nil
 	}
 	f, err := u.dst.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o444)
 	if err != nil {

@@ -73,6 +73,7 @@ func (s *Scheduler) isAwaited(record *state.Site) bool {
 func afterPause(site shape.Site) *shape.Site {
 	poll := *site.Poll
 	poll.Drain, poll.Problem = false, ""
+	poll.Disk.Room = poll.Disk.Bytes
 	poll.Accepts = slices.Clone(poll.Accepts)
 	for i := range poll.Accepts {
 		poll.Accepts[i].Problem = ""

@@ -47,6 +47,7 @@ func CodeOf(d *state.Definition) Code { return Code{d.Name, d.Version, d.Digest,
 type resources struct {
 	siteapi.Demand
 	scratchBytes int64
+	inputBytes   int64  // as far as they are known, rounded down
 	shortestPart int64  // seconds; 0: the job has no checkpoints
 	features     string // siteapi.Feature… and requirements of Features, each with a line break at its end
 	software     string // names of all software of the code, if there are several; see joinLines
@@ -91,7 +92,7 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		forSlurm: j.ForSlurm,
 		resources: unique.Make(resources{
 			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(asked.GetFeatures()),
-			shortestPart: asked.GetShortestPartSeconds(),
+			shortestPart: asked.GetShortestPartSeconds(), inputBytes: sizeOf(spec.Inputs),
 		}),
 	}
 }
@@ -217,6 +218,20 @@ func Features(d *definition.Definition) []string {
 		}
 	}
 	return all
+}
+
+// sizeOf returns the size of inputs in a few classes, so that the jobs of a sweep have few shapes.
+func sizeOf(inputs []*command.Input) (bytes int64) {
+	const negligible = 1 << 20
+	for _, in := range inputs {
+		if in.Source != command.Input_URL {
+			bytes += in.Size
+		}
+	}
+	if bytes < negligible {
+		return 0
+	}
+	return siteapi.RoundDisk(bytes)
 }
 
 // urlsOf returns the inputs that the site fetches.

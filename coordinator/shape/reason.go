@@ -36,6 +36,8 @@ const (
 	RuleGPUs      Rule = Rule(siteapi.GPUs)
 	RuleNodes     Rule = Rule(siteapi.Nodes)
 	RuleScratch   Rule = "scratch"
+	RuleDisk      Rule = "disk"    // inputs and scratch space are larger than the disk
+	RuleRoom      Rule = "room"    // they do not fit at the moment
 	RuleFeature   Rule = "feature" // such as MPI
 	RuleSandbox   Rule = "sandbox" // the job needs what does not work in the sandbox
 	RuleSoftware  Rule = "software"
@@ -60,7 +62,7 @@ type Reason struct {
 
 // IsPassing reports whether the site is expected to accept the job again without a change of its rules.
 func (r *Reason) IsPassing() bool {
-	return r.Rule == RuleProblem || r.Rule == RuleDrain || r.Rule == RuleDowntime
+	return r.Rule == RuleProblem || r.Rule == RuleDrain || r.Rule == RuleDowntime || r.Rule == RuleRoom
 }
 
 // maxProblem is the greatest length in bytes of a site's message in a text.
@@ -74,6 +76,8 @@ func (r *Reason) Values() (need, limit string) {
 	case RuleMemory, RuleScratch:
 		// The limit is rounded down, so that the texts differ as the numbers do.
 		return config.Size(r.need).String(), config.Size(r.limit).Text()
+	case RuleDisk, RuleRoom:
+		return config.Size(r.need).Decimal(), config.Size(r.limit).Decimal()
 	case RuleWallTime, RuleDowntime:
 		if r.need == 0 {
 			return "unlimited", seconds(r.limit)
@@ -136,6 +140,11 @@ func (r *Reason) Text() string {
 		return "it is not allowed to download " + cmp.Or(need, "an input of the job")
 	case RuleCredential:
 		return r.credentialText()
+	case RuleDisk:
+		return fmt.Sprintf("the job's inputs and scratch space need at least %s, but its disk can hold only %s", need, limit)
+	case RuleRoom:
+		return fmt.Sprintf("the job's inputs and scratch space need at least %s, but its disk has room for only %s at "+
+			"the moment", need, limit)
 	case RuleSlots:
 		return "it offers no slots for jobs"
 	}

@@ -183,7 +183,8 @@ func (r *Rules) matching(u *url.URL, host string) []string {
 
 // SameAnswers reports whether two polls of a site give the same answer for every shape.
 func SameAnswers(a, b *siteapi.PollRequest) bool {
-	return a.Drain == b.Drain && a.Problem == b.Problem && a.Total == b.Total && slices.Equal(a.Tags, b.Tags) &&
+	return a.Drain == b.Drain && a.Problem == b.Problem && a.Total == b.Total && a.Disk == b.Disk &&
+		slices.Equal(a.Tags, b.Tags) &&
 		slices.Equal(a.URLs, b.URLs) && slices.Equal(a.Data, b.Data) && maps.Equal(a.Software, b.Software) &&
 		maps.Equal(a.Images, b.Images) && reflect.DeepEqual(a.Capabilities, b.Capabilities) &&
 		reflect.DeepEqual(a.Accepts, b.Accepts) && a.Unprotected == b.Unprotected &&

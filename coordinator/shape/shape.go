@@ -171,6 +171,9 @@ func (s *Shape) check(site *Site) Reason {
 		return *r
 	}
 	r := needs.checkTotal(p.Total)
+	if r.Rule == "" {
+		r = needs.checkDisk(p.Disk)
+	}
 	if r.Rule != "" || needs.leftToSlurm {
 		return r
 	}
@@ -319,6 +322,19 @@ func (r *resources) checkFeatures(has *siteapi.Capabilities, software map[string
 // longer than any limit.
 func (s *Shape) isTooLong(limit int64) bool {
 	return limit > 0 && (s.runLimit == 0 || s.runLimit > limit)
+}
+
+// checkDisk returns why the site's disk cannot take the inputs and the scratch space, at all or at the moment.
+func (r *resources) checkDisk(has siteapi.DiskOffer) Reason {
+	need := r.inputBytes + siteapi.ReservedScratch(r.scratchBytes, r.Nodes)
+	switch {
+	case has.Bytes == 0:
+	case need > has.Bytes:
+		return Reason{Rule: RuleDisk, need: need, limit: has.Bytes}
+	case siteapi.RoundDisk(need) > has.Room:
+		return Reason{Rule: RuleRoom, need: need, limit: has.Room}
+	}
+	return Reason{}
 }
 
 // checkTotal returns what the site offers too little of, even without other jobs.

@@ -2,10 +2,12 @@ package siteapi
 
 import (
 	"iter"
+	"math/bits"
 	"slices"
 	"strconv"
 	"time"
 
+	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/packages"
 )
@@ -54,6 +56,7 @@ type PollRequest struct {
 	Free         Capacity     `json:"free"`              // available for new leases
 	Total        Capacity     `json:"total"`             // the maximum that the site's policy offers
 	Capabilities Capabilities `json:"capabilities"`      // what one attempt may use
+	Disk         DiskOffer    `json:"disk,omitzero"`     // the room for its files
 	Accepts      []AcceptRule `json:"accepts"`           // jobs that the site's policy allows; it gets no others
 	URLs         []string     `json:"urls,omitempty"`    // inputs that the agent may download; see CheckURLPattern
 	Data         []string     `json:"data,omitempty"`    // URLs of the site's data folders; see ParseDataURL
@@ -118,6 +121,30 @@ type Capabilities struct {
 
 	Kinds  []NodeKind `json:"kinds,omitempty"` // at most MaxKinds; empty: all nodes are like the largest
 	Limits JobLimits  `json:"limits,omitzero"`
+}
+
+// DiskOffer is the room in a site's work folder for the inputs and the scratch space of a job.
+type DiskOffer struct {
+	Bytes int64 `json:"bytes"` // on the empty disk; 0: not known
+	// Room is what a job gets at the latest when the jobs at the site have left. While one of these waits for room, it is
+	// what a job gets at once. It is rounded with RoundDisk.
+	Room int64 `json:"room"`
+}
+
+// RoundDisk sets all but the four highest bits of a size to 0. Free space always changes, and no two inputs have the same
+// size. The coordinators compute which jobs fit again only for another rounded value.
+func RoundDisk(bytes int64) int64 {
+	shift := max(0, bits.Len64(uint64(bytes))-4)
+	return bytes >> shift << shift
+}
+
+// ReservedScratch returns how much a site reserves for a job with this scratch space on each node. For the default, that
+// is nothing: most codes that do not name their need use almost none, and the agent's reserve is there for them.
+func ReservedScratch(perNode int64, nodes int) int64 {
+	if perNode == definition.DefaultSize {
+		return 0
+	}
+	return perNode * int64(max(1, nodes))
 }
 
 // Features that some jobs need and not every site has.

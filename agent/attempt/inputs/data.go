@@ -66,7 +66,9 @@ func (s *Stager) placeData(ctx context.Context, in *input, f *os.File, folder st
 		err = s.unpackInput(ctx, in, f)
 	case in.def.Writable, !s.InSandbox(in.permission.Sandbox) && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
 		// Through a link, a code that updates its input would change the site's file.
-		err = s.copyInput(in, func(dst *os.File) error { return staging.CopyVerified(ctx, dst, f, in.transfer.SHA256) })
+		if err = s.growBy(in.transfer.Bytes); err == nil {
+			err = s.copyInput(in, func(dst *os.File) error { return staging.CopyVerified(ctx, dst, f, in.transfer.SHA256) })
+		}
 	default:
 		in.dataFolder, in.dataFile = folder, f.Name()
 		err = jobfile.Link(string(s.Dir), in.path, f.Name())

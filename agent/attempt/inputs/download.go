@@ -16,6 +16,7 @@ import (
 	"consort/shared/prov"
 	"consort/shared/redact"
 	"consort/shared/retry"
+	"consort/shared/room"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"
 )
@@ -94,7 +95,9 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 		f.Notes.AddAs(siteapi.NoteInput, "input %s is an empty file: %.300s returned no data", f.in.Name, f.shown(s.address))
 	}
 	f.Cache.Claim(&f.claim, got.SHA256)
-	f.makeRoomForInput(got.Size)
+	if err := f.grow(f.needOf(got.Size)); err != nil {
+		return job.PreparationFailure(err)
+	}
 
 	in := f.in
 	if in.transfer.Protocol = got.Scheme; f.isSeveral {
@@ -107,6 +110,14 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 		in.transfer.FileName = usertext.Clip(got.Name, 255)
 	}
 	return f.placeCached(ctx, in)
+}
+
+// needOf returns the room of a download. What an archive contains is reserved when it is unpacked.
+func (f *fetcher) needOf(size int64) need {
+	if f.in.def.Unpack {
+		return need{cached: size}
+	}
+	return need{placed: room.OnDisk(size), cached: size}
 }
 
 // shown returns a URL for the readers of the job.
@@ -133,11 +144,13 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 		}
 		return got.Size, err
 	}
+	stopLending := f.lendWhileIdle(ctx)
 	if s.isLastTry {
 		_, err = try()
 	} else {
 		err = f.retryDownload(ctx, f.in.Name, try)
 	}
+	stopLending()
 	if most < limits.MaxBytes && errors.Is(err, staging.ErrTooLarge) ||
 		err == nil && linksErr == nil && got.links == nil && got.Size > most {
 		err = fmt.Errorf("fetch %s: %w: the limit is %d bytes", f.shown(s.address), staging.ErrTooLarge, most)
@@ -147,7 +160,9 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	case ctx.Err() != nil:
 		return got, context.Cause(ctx)
 	case errors.Is(err, staging.ErrDisk), errors.Is(err, staging.ErrNotCached):
-		f.makeRoomForInput(2 * got.Size) // both copies need at least what has arrived
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.learn(f.needOf(got.Size))
 		return got, job.PreparationFailure(err)
 	case err != nil:
 		failure := job.FailInputf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)
@@ -197,7 +212,7 @@ func (s *Stager) retryDownload(ctx context.Context, input string, try func() (in
 		}
 
 		if end.IsZero() {
-			defer s.Slot.WaitForServer()()
+			defer s.Slot.WaitOutside()()
 		}
 		if end.IsZero() || reached >= furthest+minProgress {
 			end, furthest, tries = time.Now().Add(maxDownloadWait), reached, 1

@@ -25,6 +25,7 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/filestamp"
 	"consort/shared/ids"
+	"consort/shared/room"
 	"consort/shared/siteapi"
 )
 
@@ -52,6 +53,10 @@ func (s *Stager) placeFolder(ctx context.Context, in *input) error {
 	list, err := fetchList(ctx, s.Job, in)
 	if err != nil {
 		return err
+	}
+
+	if err := s.growBy(int64(len(list)) * room.OnDisk(1)); err != nil { // the last block of each file
+		return placeFailure(ctx, in, err)
 	}
 
 	left := list.Root()
@@ -102,7 +107,7 @@ type folderCopy struct {
 
 // placeMembers writes the entries of a list into root, without a common part of their paths.
 func (s *Stager) placeMembers(ctx context.Context, in *input, root *os.Root, list filelist.List, left string) error {
-	c := &folderCopy{Stager: s, in: in, root: root, members: map[string]*member{}, room: s.roomInCache(in, list)}
+	c := &folderCopy{Stager: s, in: in, root: root, members: map[string]*member{}, room: s.roomInCache(list)}
 	if err := c.addEntries(ctx, list, left); err != nil {
 		return placeFailure(ctx, in, err)
 	}
@@ -221,6 +226,9 @@ func (c *folderCopy) receive(ctx context.Context, f client.Content) error {
 // bypassCache lets the job continue after the cache's disk has refused a file.
 func (c *folderCopy) bypassCache(cause error) {
 	c.room.Close()
+	if job.IsShortage(cause) {
+		return
+	}
 	c.Logger.Warn("cannot keep inputs in the cache; a later job that needs them must download them again", "error", cause)
 	c.ClearCacheAfter(cause)
 }

@@ -67,7 +67,7 @@ func (in *input) mode() os.FileMode {
 func (s *Stager) placeAll(ctx context.Context, bundle *definition.Bundle, site *job.Permission, work string) (*Placed, error) {
 	placed := &Placed{Paths: map[string][]string{}, Endings: map[string]string{}}
 	var all []*input
-	budget := &unpack.Budget{MaxBytes: site.MaxUnpacked, Compose: bundle.Definition.Format >= 2}
+	budget := &unpack.Budget{MaxBytes: site.MaxUnpacked, Compose: bundle.Definition.Format >= 2, Room: s.growBy}
 	for i, in := range s.Lease.Inputs {
 		def := bundle.Definition.Input(in.Name)
 		if def == nil {
@@ -134,11 +134,15 @@ func (s *Stager) placeInput(ctx context.Context, in *input) error {
 		defer transfer.MeterOf(ctx).Add(in.Size)
 		return s.placeCached(ctx, in)
 	}
-	if in.URL == "" && s.hasLackedRoom() && !in.def.Unpack && !s.Cache.Has(in.SHA256) {
+	if in.URL == "" && s.skipsCache && !in.def.Unpack && !s.Cache.Has(in.SHA256) {
 		return s.placePastCache(ctx, in)
 	}
 	if in.URL == "" {
-		if err := s.Fetch(ctx, in.SHA256, in.Size); err != nil {
+		err := s.Fetch(ctx, in.SHA256, in.Size)
+		if job.IsShortage(err) && !in.def.Unpack {
+			return s.placePastCache(ctx, in)
+		}
+		if err != nil {
 			return fmt.Errorf("fetch input %s: %w", in.Name, err)
 		}
 		return s.placeCached(ctx, in)

@@ -1,6 +1,6 @@
 // Package inputs puts a job's files into its working directory: uploads and results from the coordinators, downloads
-// from archives, files in the site's data folders, and the project of a script. It also makes room for them in the cache
-// and on the disk. A workspace decides when that happens, and where.
+// from archives, files in the site's data folders, and the project of a script. It first reserves their room on the disk.
+// A workspace decides when that happens, and where.
 package inputs
 
 import (
@@ -11,14 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"consort/agent/attempt/job"
+	"consort/agent/disk"
 	"consort/agent/jobfile"
 	"consort/agent/staging"
+	"consort/agent/transfer"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/retry"
+	"consort/shared/room"
 	"consort/shared/siteapi"
 )
 
@@ -27,111 +28,221 @@ type Stager struct {
 	*job.Job
 
 	claim        staging.Claim
-	shortage     shortage
-	placing      atomic.Int64 // see job.DiskNeed.Inputs
+	skipsCache   bool // the disk may have room for one copy of the inputs, but not for two
+	failedTries  int  // that have fetched inputs in vain
+	isQuotaShort bool // a write has failed although its room was reserved
 	waitsForDisk atomic.Bool
+
+	mu      sync.Mutex
+	found   need // in this try, so far
+	largest need // of all tries
 }
 
-// Placing returns the size of the inputs that are being placed.
-func (s *Stager) Placing() int64 { return s.placing.Load() }
+// need is the room that inputs take, in bytes.
+type need struct {
+	placed int64 // in the attempt's directory
+	cached int64 // of those files that cannot bypass the cache
+}
 
 // Begin begins a preparation. End or Release must follow.
 func (s *Stager) Begin() { s.claim.Preparing() }
 
-// End makes room for the scratch space of all jobs. It is called when this job needs nothing more from the cache.
-func (s *Stager) End() {
-	s.claim.Prepared()
+// End is called when the job needs nothing more from the cache. It returns the room that the inputs take.
+func (s *Stager) End() int64 {
+	s.claim.Release()
 	s.Cache.ClearIfShort()
-	s.MakeRoomIn(s.WorkFolder, s.DiskNeed().Scratch)
+	s.Room.Keep(s.found.placed, s.Scratch())
+	return s.found.placed
 }
 
-// Release lets the cache remove the job's inputs.
-func (s *Stager) Release() { s.claim.Release() }
+// Release gives up the job's room, and lets the cache remove its inputs.
+func (s *Stager) Release() {
+	s.claim.Release()
+	s.Room.Release()
+}
 
-// makeRoomForInput adds to the size of the inputs that the attempt is placing, and makes room for those of all attempts.
-func (s *Stager) makeRoomForInput(bytes int64) {
-	s.placing.Add(bytes)
-
-	need := s.DiskNeed().Inputs
-	if s.Cache.SharesDisk(s.WorkFolder) {
-		need *= 2 // the cached file, and the job's copy
+// Place puts the inputs into the directory work, after it has reserved their room and the job's scratch space.
+func (s *Stager) Place(ctx context.Context, bundle *definition.Bundle, site *job.Permission, work string) (*Placed, error) {
+	known, shown := s.claimInputs(bundle)
+	if err := s.reserve(ctx, known); err != nil {
+		return nil, err
 	}
-	s.Cache.MakeRoom(need)
+
+	ctx, stop := s.Client.ShowTransfer(ctx, s.Ref(), "fetched", shown)
+	defer stop()
+	placed, err := s.placeAll(ctx, bundle, site, work)
+	if err == nil {
+		err = job.PreparationFailure(s.grow(need{})) // the room may have been lent
+	}
+	if job.IsDiskFull(err) {
+		s.failedTries++
+	}
+	return placed, err
 }
 
-// claimInputs keeps the files that are known beforehand in the cache, and returns their size. shown is the
-// total for the progress, in which inputs count only if no URL makes their size unknown.
-func (s *Stager) claimInputs(bundle *definition.Bundle) (size, shown int64) {
+// claimInputs keeps the files that are known beforehand in the cache, and returns what they need. shown is the total for
+// the progress, in which inputs count only if no URL makes their size unknown.
+func (s *Stager) claimInputs(bundle *definition.Bundle) (known need, shown int64) {
 	for _, in := range s.Lease.Inputs {
 		s.Cache.Claim(&s.claim, in.SHA256)
-		size += in.Size
+		s.Cache.Find(in.SHA256) // so that other files make room for this job first
 		shown += in.Size + in.ListSize
+		if def := bundle.Definition.Input(in.Name); def == nil || !def.Unpack || in.ListSize > 0 {
+			known.placed += room.OnDisk(in.Size)
+		} else if !s.Stays.Has(in.SHA256) {
+			known.cached += in.Size
+		}
 	}
 	if slices.ContainsFunc(s.Lease.Inputs, func(in siteapi.Input) bool { return in.URL != "" }) {
 		shown = 0
 	}
+	for _, f := range s.Lease.Checkpoint {
+		known.placed += room.OnDisk(f.Size)
+		known.cached += f.Size
+	}
 	folder, _ := FolderOf(s.Job, bundle) // other codes have none, and placeScript reports a malformed one
 	for _, f := range folder {
 		s.Cache.Claim(&s.claim, f.SHA256)
-		size += f.Size
+		known.placed += room.OnDisk(f.Size)
 		shown += f.Size
 	}
-	return size, shown
+	return known, shown
+}
+
+// reserve waits for the room of the known inputs, or for what an earlier try has found out.
+func (s *Stager) reserve(ctx context.Context, known need) error {
+	s.found = known
+	s.largest.placed = max(s.largest.placed, known.placed, known.cached) // an archive is no smaller when it is unpacked
+	s.largest.cached = max(s.largest.cached, known.cached)
+	beside := int64(0)
+	if s.Cache.Disk() == s.Disk {
+		beside = s.largest.cached
+	}
+	if err := s.await(ctx, s.largest.placed, beside); err != nil {
+		return err
+	}
+
+	if s.isQuotaShort {
+		if err := jobfile.TryAllocate(s.WorkFolder, s.largest.placed); job.IsDiskFull(err) {
+			return job.PreparationFailure(err) // the download would be in vain
+		}
+	}
+	s.skipsCache = s.failedTries > 0 || known.placed > 0 && known.placed > s.Cache.Disk().Available()
+	return nil
+}
+
+// await waits for room. Meanwhile the attempt has no slot and protects no cached file, and its user sees what it needs.
+func (s *Stager) await(ctx context.Context, inputs, beside int64) error {
+	s.claim.Release()
+	defer s.claim.Preparing()
+	observe := retry.Observe(ctx)
+	defer observe(nil)
+	var endWait func()
+
+	err := s.Room.Await(ctx, inputs, s.Scratch(), beside, func(lack *room.Shortage) {
+		if endWait == nil {
+			endWait = s.Slot.WaitOutside()
+			s.Slot.Release()
+		}
+		observe(retry.Expected("waits for disk space for its inputs and scratch space: " + lack.Error()))
+	})
+	if endWait != nil {
+		endWait()
+	}
+	if lack, isShort := errors.AsType[*room.Shortage](err); isShort {
+		return s.roomFailure(lack)
+	}
+	return err
+}
+
+// roomFailure ends an attempt that gets no room here. Another site may take the job.
+func (s *Stager) roomFailure(lack *room.Shortage) error {
+	if lack.Never {
+		return job.Failf(definition.ClassSiteConfig, "%sits inputs and scratch space are too large for the disk of site "+
+			"%s: %v", siteapi.AboutSize, s.Site, lack).WithCode(siteapi.FailureJobSize)
+	}
+	return job.Failf(definition.ClassSiteTransient, "site %s has too little free disk space for the job's inputs and "+
+		"scratch space: %v", s.Site, lack).WithCode(siteapi.FailureJobSize)
+}
+
+// learn adds to what the inputs are known to need. The caller holds mu.
+func (s *Stager) learn(more need) {
+	s.found = need{s.found.placed + more.placed, s.found.cached + more.cached}
+	s.largest = need{max(s.largest.placed, s.found.placed), max(s.largest.cached, s.found.cached)}
+}
+
+// grow reserves the room of files whose size was not known beforehand. It fails with a *room.Shortage.
+func (s *Stager) grow(more need) error {
+	const step = 256 << 10 // each reservation asks the file system, and an archive can have many small files
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.learn(more)
+	if more.placed == 0 {
+		return s.Room.Grow(s.found.placed)
+	}
+	return s.Room.Grow((s.found.placed + step - 1) / step * step)
+}
+
+// growBy is grow for one file in the attempt's directory.
+func (s *Stager) growBy(size int64) error { return s.grow(need{placed: room.OnDisk(size)}) }
+
+// lendWhileIdle lets other attempts have the room while no bytes arrive, until stop is called. An archive can need hours
+// to stage a file.
+func (s *Stager) lendWhileIdle(ctx context.Context) (stop func()) {
+	meter := transfer.MeterOf(ctx)
+	ctx, cancel := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	watch.Go(func() {
+		for before := meter.Bytes(); retry.Sleep(ctx, room.IdleTime) == nil; before = meter.Bytes() {
+			if meter.Bytes() == before {
+				s.Room.Pause()
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watch.Wait()
+	}
 }
 
 // roomInCache returns how much of a folder may enter the cache.
-func (s *Stager) roomInCache(in *input, list filelist.List) *staging.Room {
-	if s.hasLackedRoom() {
+func (s *Stager) roomInCache(list filelist.List) *staging.Room {
+	if s.failedTries > 0 {
 		return &staging.Room{}
 	}
-	if !s.Cache.SharesDisk(s.WorkFolder) {
-		return s.Cache.RoomForFolder(0, 0)
+	if s.Cache.Disk() != s.Disk {
+		return s.Cache.RoomForFolder(0)
 	}
-	var size int64
-	for _, e := range list { // only the list of a script has sizes
-		size += e.Size
-	}
-	return s.Cache.RoomForFolder(max(size, in.Size), int64(len(list)))
+	return s.Cache.RoomForFolder(int64(len(list)))
 }
 
-const (
-	// maxDiskWait is how long an attempt waits while the disk is full. Then it fails, and another site can have the job.
-	maxDiskWait = 10 * time.Minute
-	// usualInputs is the size of inputs without room for which the site accepts no jobs.
-	usualInputs = 64 << 20
-)
-
-// shortage is how the inputs have failed to fit. Only the preparation uses it.
-type shortage struct {
-	bytes int64 // of the inputs, as far as they are known
-	tries int   // that have downloaded them in vain
-}
-
-// pause grows from a quarter of a second to four minutes with the downloads that were in vain. The inputs need more than
-// is known then, as an archive does that is unpacked.
-func (s shortage) pause() time.Duration { return time.Second / 16 << min(2*s.tries, 12) }
-
-// hasLackedRoom reports whether the disk may have room for one copy of the inputs, but not for two.
-func (s *Stager) hasLackedRoom() bool { return s.shortage.tries > 0 }
+// usualInputs is the size of inputs without room for which the site accepts no jobs.
+const usualInputs = 64 << 20
 
 // WaitsForDisk reports whether the attempt has found a disk too full for any job. That can be a quota or a limit on the
 // number of files, which the free space of the disk does not show.
 func (s *Stager) WaitsForDisk() bool { return s.waitsForDisk.Load() }
 
-// RetryWhileFull repeats a preparation that has failed with err, for as long as the disk is full and may get room.
+// RetryWhileFull repeats a preparation that has failed with err, for as long as it lacks room and may get it. Each time
+// it first removes the inputs, so that attempts do not block each other.
 func (s *Stager) RetryWhileFull(ctx context.Context, err error, prepare func() error) error {
 	defer s.waitsForDisk.Store(false)
 
-	var pause retry.Backoff
-	for begun := time.Now(); job.IsDiskFull(err) && time.Since(begun) < maxDiskWait && s.mayEverFit(); {
-		s.waitsForDisk.Store(!s.hasLackedRoom() || s.lacksRoomForUsualJob())
-		if retry.Sleep(ctx, max(pause.Next(), s.shortage.pause())) != nil {
-			return context.Cause(ctx)
+	var backoff retry.Backoff
+	for paused := time.Duration(0); job.IsDiskFull(err) && paused < disk.MaxVainWait; err = prepare() {
+		s.ClearCacheAfter(err)
+		_ = s.Dir.Remove(s.Dir.Work()) // the next try does that too
+		if err := s.awaitLacking(ctx, err); err != nil {
+			return err
 		}
 
+		// It grows from a quarter of a second to four minutes with the downloads that were in vain.
+		pause := max(backoff.Next(), time.Second/16<<min(2*s.failedTries, 12))
+		if retry.Sleep(ctx, pause) != nil {
+			return context.Cause(ctx)
+		}
+		paused += pause
 		s.waitsForDisk.Store(s.lacksRoomForUsualJob()) // the next try can wait for other things, such as an archive
-		err = prepare()
-		s.ClearCacheAfter(err)
 	}
 
 	if _, isFailure := errors.AsType[*job.Failure](err); job.IsDiskFull(err) && !isFailure {
@@ -140,49 +251,23 @@ func (s *Stager) RetryWhileFull(ctx context.Context, err error, prepare func() e
 	return err
 }
 
+// awaitLacking waits for the room that a try has lacked, if the error says how much that is.
+func (s *Stager) awaitLacking(ctx context.Context, err error) error {
+	lack, isShort := errors.AsType[*room.Shortage](err)
+	s.isQuotaShort = !isShort
+	s.waitsForDisk.Store(s.lacksRoomForUsualJob())
+	switch {
+	case !isShort:
+		return nil
+	case lack.Never:
+		return s.roomFailure(lack)
+	case s.Cache.Disk() != s.Disk && s.Cache.IsOwnError(err):
+		return nil
+	}
+	defer s.Release()
+	return s.await(ctx, 0, max(0, lack.Needed-s.Scratch()))
+}
+
 func (s *Stager) lacksRoomForUsualJob() bool {
-	return job.IsDiskFull(jobfile.TryAllocate(s.WorkFolder, min(s.shortage.bytes, usualInputs)))
-}
-
-// mayEverFit is false if the inputs are larger than the disk.
-func (s *Stager) mayEverFit() bool {
-	var disk unix.Statfs_t
-	return unix.Statfs(s.WorkFolder, &disk) != nil || disk.Blocks == 0 || s.shortage.bytes < int64(disk.Blocks)*disk.Bsize
-}
-
-// Place puts the inputs into the directory work, after it has made room. If the disk is full all the same, it frees what
-// it has written, so that attempts do not block each other.
-func (s *Stager) Place(ctx context.Context, bundle *definition.Bundle, site *job.Permission, work string) (*Placed, error) {
-	size, shown := s.claimInputs(bundle)
-	if s.hasLackedRoom() {
-		defer s.takeRetryTurn(ctx)()
-		if err := jobfile.TryAllocate(s.WorkFolder, s.shortage.bytes+s.DiskNeed().Inputs); job.IsDiskFull(err) {
-			return nil, job.PreparationFailure(err) // the download would be in vain
-		}
-	}
-	s.makeRoomForInput(size)
-	ctx, stop := s.Client.ShowTransfer(ctx, s.Ref(), "fetched", shown)
-	defer stop()
-	placed, err := s.placeAll(ctx, bundle, site, work)
-
-	size = s.placing.Swap(0)
-	if job.IsDiskFull(err) {
-		s.shortage = shortage{bytes: size, tries: s.shortage.tries + 1}
-		_ = jobfile.RemoveAll(string(s.Dir), s.Dir.Work()) // the next try does that too
-	}
-	return placed, err
-}
-
-// takeRetryTurn lets the attempts that have lacked room try one after the other. A turn ends by itself, because an attempt
-// can wait for an archive for hours.
-func (s *Stager) takeRetryTurn(ctx context.Context) (end func()) {
-	const longestTurn = 10 * time.Second
-	for !s.RetryTurn.TryLock() {
-		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
-			return func() {}
-		}
-	}
-	end = sync.OnceFunc(s.RetryTurn.Unlock)
-	time.AfterFunc(longestTurn, end)
-	return end
+	return s.isQuotaShort && job.IsDiskFull(jobfile.TryAllocate(s.WorkFolder, min(s.largest.placed, usualInputs)))
 }

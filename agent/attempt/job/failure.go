@@ -10,6 +10,7 @@ import (
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/lazyregexp"
+	"consort/shared/room"
 	"consort/shared/siteapi"
 )
 
@@ -92,8 +93,16 @@ func ReasonSuffix(reason string) string {
 	return ": " + reason
 }
 
-// IsDiskFull reports whether a disk or a quota was full.
-func IsDiskFull(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+// IsDiskFull reports whether a disk or a quota was full, or room could not be reserved.
+func IsDiskFull(err error) bool {
+	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || IsShortage(err)
+}
+
+// IsShortage reports whether room could not be reserved.
+func IsShortage(err error) bool {
+	_, is := errors.AsType[*room.Shortage](err)
+	return is
+}
 
 // IsRefusal reports whether a request was refused for good, although the attempt is still the job's current one.
 func IsRefusal(err error) bool { return client.IsFinal(err) && !client.IsStale(err) }

@@ -17,6 +17,7 @@ import (
 
 	"consort/agent/attempt/jobdir"
 	"consort/agent/client"
+	"consort/agent/disk"
 	"consort/agent/environment"
 	"consort/agent/inplace"
 	"consort/agent/slots"
@@ -34,6 +35,7 @@ type Job struct {
 	Notes  *Notes
 	Logger *slog.Logger
 	Slot   *slots.Slot
+	Room   *disk.Hold
 	// WatchInstall sets the hooks of a request for packages, and is followed by a call of end. It is nil for a trial job,
 	// which has no agent that would look after an installation.
 	WatchInstall func(*environment.Request) (end func())
@@ -47,6 +49,24 @@ func (j *Job) Ref() siteapi.AttemptRef {
 
 // TimeLeft returns how long the code may run, in all its further parts together.
 func (j *Job) TimeLeft() time.Duration { return time.Duration(j.Lease.RunLimitSeconds) * time.Second }
+
+// Scratch returns the scratch space that is reserved for the job. For a job that is left to Slurm, that is none.
+func (j *Job) Scratch() int64 {
+	if j.Lease.ForSlurm != nil {
+		return 0
+	}
+	return siteapi.ReservedScratch(j.Lease.Resources.ScratchBytes, j.Lease.Resources.Nodes)
+}
+
+// InputBytes returns the room that the job's inputs take. placed is what its preparation has stored; if that is zero,
+// the sizes in the lease count.
+func (j *Job) InputBytes(placed int64) int64 {
+	var known int64
+	for _, in := range j.Lease.Inputs {
+		known += in.Size
+	}
+	return cmp.Or(placed, known)
+}
 
 // Values returns the values of the definition's placeholders, except the inputs. If complete is false,
 // secret parameters may be missing.

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
 	"consort/agent/client"
+	"consort/agent/disk"
 	"consort/agent/environment"
 	"consort/agent/inplace"
 	"consort/agent/login"
@@ -53,6 +53,7 @@ type Services struct {
 	Client      *client.Client
 	Pusher      Pusher
 	Cache       *staging.Cache
+	Disk        *disk.Disk // of the work folder
 	Stays       *stay.Store
 	Numbers     *inplace.Numbers
 	Shells      shellenv.Dir
@@ -76,11 +77,6 @@ type Services struct {
 	Capabilities func(batch.Placement) siteapi.Capabilities
 	// Downtime returns when the site's next planned downtime begins, or zero.
 	Downtime func() time.Time
-	// DiskNeed returns what all attempts of the site need together.
-	DiskNeed func() DiskNeed
-
-	// RetryTurn is held by the attempt that tries again after a full disk.
-	RetryTurn sync.Mutex
 
 	watcher watcherCopy
 }
@@ -124,15 +120,6 @@ type Permission struct {
 	VariablesOver func(login map[string]string) map[string]string
 }
 
-// DiskNeed is how many bytes attempts may still write to the work folder.
-type DiskNeed struct {
-	Inputs  int64 // while they are placed
-	Scratch int64 // until the code has ended
-	InSlots int64 // the part of Scratch that jobs with a slot have named
-
-	Ended int64 // the scratch space of ended jobs, which becomes free when their files are removed
-}
-
 // ErrUndecided means that the site's policy neither allows nor refuses a job, because it cannot be read.
 var ErrUndecided = errors.New("the site's policy cannot be read now")
 
@@ -144,16 +131,20 @@ func (s *Services) InSandbox(c batch.Confinement) bool {
 	return c == batch.Inside || c == batch.ByDefault && s.Sandboxed
 }
 
-// MakeRoomIn makes room for so many bytes in a directory.
-func (s *Services) MakeRoomIn(dir string, bytes int64) {
-	if s.Cache.SharesDisk(dir) {
-		s.Cache.MakeRoom(bytes)
+// ReserveIn reserves room in a directory until release is called. It fails with a *room.Shortage.
+func (s *Services) ReserveIn(dir string, bytes int64) (release func(), _ error) {
+	var other, work unix.Stat_t
+	if unix.Stat(dir, &other) == nil && unix.Stat(s.WorkFolder, &work) == nil && other.Dev == work.Dev {
+		return s.Disk.Claim(bytes)
 	}
+	return s.Cache.DiskOf(dir).Claim(bytes)
 }
 
-// ClearCacheAfter empties the cache if a write of the agent has failed for lack of space, and the cache can be the cause.
-func (s *Services) ClearCacheAfter(err error) {
-	if IsDiskFull(err) && (s.Cache.IsOwnError(err) || s.Cache.SharesDisk(s.WorkFolder)) {
-		s.Cache.Clear(errors.Is(err, unix.EDQUOT))
+// ClearCacheAfter empties the cache if a write has failed for lack of space, and the cache can be the cause. It reports
+// whether it has deleted files.
+func (s *Services) ClearCacheAfter(err error) bool {
+	if !IsDiskFull(err) || IsShortage(err) {
+		return false
 	}
+	return (s.Cache.IsOwnError(err) || s.Cache.Disk() == s.Disk) && s.Cache.Clear(errors.Is(err, unix.EDQUOT))
 }

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/launch"
@@ -22,7 +20,6 @@ import (
 	"consort/agent/attempt/workspace/published"
 	"consort/agent/batch"
 	"consort/shared/definition"
-	"consort/shared/lazyregexp"
 	"consort/shared/siteapi"
 )
 
@@ -87,10 +84,11 @@ func (s *Steps) Resume(p workspace.Prepared, plan launch.Plan) {
 func (s *Steps) Workspace() workspace.Workspace { return s.chosen.Load().workspace }
 func (s *Steps) Launch() launch.Launch          { return s.chosen.Load().launch }
 
-// Close releases the job's open files, and its claims on the cache.
+// Close releases the job's open files, its room, and its claims on the cache.
 func (s *Steps) Close() {
 	s.Workspace().Close()
 	s.Inputs.Release()
+	s.Room.Remove()
 }
 
 // Prepared is a job that can be submitted.
@@ -132,7 +130,7 @@ func (s *Steps) Prepare(ctx context.Context, admitted func(where batch.Placement
 		return p, err
 	}
 
-	s.Inputs.End()
+	p.Workspace.PlacedBytes = s.Inputs.End()
 	p.Facts = ready.Facts
 	p.Facts.Staged = time.Now().UTC()
 	return p, nil
@@ -141,10 +139,7 @@ func (s *Steps) Prepare(ctx context.Context, admitted func(where batch.Placement
 // CheckResult returns the outputs of an ended job, or why it has failed: by how it ended, and then by its outputs.
 func (s *Steps) CheckResult(ctx context.Context, p launch.Plan, e *workspace.Ended) (_ []job.Output, err error) {
 	s.Workspace().Observe(ctx, e)
-	defer func() {
-		err = launch.ExcuseLane(e, err)
-		s.clearCacheAfterRun(err)
-	}()
+	defer func() { err = s.blameDisk(e, launch.ExcuseLane(e, err)) }()
 
 	b, err := s.Load(ctx)
 	if err != nil {
@@ -199,25 +194,4 @@ func (s *Steps) Checkpointer() workspace.Checkpointer {
 		return parts
 	}
 	return published.New(s.Inputs) // the record is damaged; no definition asks for checkpoints in place
-}
-
-var (
-	saysDiskFull  = lazyregexp.New(`(?i)no space left on device`)
-	saysQuotaFull = lazyregexp.New(`(?i)disk quota exceeded`)
-)
-
-// clearCacheAfterRun makes room for a repetition if the code has met a full disk or quota. The words about a full disk
-// are not enough, because they can mean another one, such as /tmp of the compute node.
-func (s *Steps) clearCacheAfterRun(failure error) {
-	if failure == nil || !s.Cache.SharesDisk(s.WorkFolder) {
-		return
-	}
-	said := append(s.Dir.EndOfErrors(), failure.Error()...)
-	writeErr := s.Dir.Write(s.Dir.OwnFile("room"), make([]byte, 64<<10))
-	isQuota := saysQuotaFull.Match(said) || errors.Is(writeErr, unix.EDQUOT)
-	isFull := isQuota || job.IsDiskFull(writeErr) || saysDiskFull.Match(said) && s.Cache.IsTight()
-	if isFull && s.Cache.Clear(isQuota) {
-		s.Notes.Add("a disk or quota was full, so the site has emptied its input cache; there may be enough space for " +
-			"the job now")
-	}
 }

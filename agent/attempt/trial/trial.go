@@ -39,6 +39,7 @@ type run struct {
 func newRun(site *job.Services, lease siteapi.Lease) *run {
 	dir := jobdir.Dir(filepath.Join(site.WorkFolder, "job"))
 	j := &job.Job{Services: site, Lease: lease, Dir: dir, Notes: new(job.Notes), Logger: site.Logger, Slot: slots.Unlimited()}
+	j.Room = site.Disk.Add(dir.Size)
 	return &run{Steps: steps.New(j, new(launch.Order).Join(lease.Created), nil), wake: make(chan struct{}, 1)}
 }
 

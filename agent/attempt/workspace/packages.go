@@ -50,7 +50,7 @@ func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, s
 	request := environment.Request{
 		Folder: folder, Environment: locked, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
 		Code: d.Name + "@" + e.Lease.Definition.Version, Attempt: string(e.Dir), Job: e.installJob(site, locked),
-		MakeRoom:    func(bytes int64) { e.MakeRoomIn(folder.Dir, bytes) },
+		Reserve:     func(bytes int64) (func(), error) { return e.ReserveIn(folder.Dir, bytes) },
 		Fetch:       e.fetchPackage,
 		IsAbandoned: func() bool { return true },
 		Working:     func(bool) {}, Started: func(string) {},

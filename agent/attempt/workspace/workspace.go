@@ -120,6 +120,8 @@ type Prepared struct {
 	Umask       string         `json:"umask,omitempty"`       // of the owner's login, in octal
 	JobHasUmask bool           `json:"jobHasUmask,omitempty"` // the job starts with it
 	Start       *inplace.Start `json:"start,omitempty"`       // the claim of a job that runs in place
+
+	PlacedBytes int64 `json:"placedBytes,omitempty"` // the room that the inputs take; see job.Job.InputBytes
 }
 
 // OnDisk is a job with its workspace, which is prepared or is being prepared.

@@ -12,6 +12,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/jobdir"
 	"consort/agent/batch"
+	"consort/agent/disk"
 	"consort/agent/slots"
 	"consort/agent/staging"
 	"consort/shared/siteapi"
@@ -33,13 +34,14 @@ func New(t *testing.T) *job.Job {
 		Site: "meudon", WorkFolder: t.TempDir(), IsLocal: true, Cache: cache, Definitions: new(job.Definitions), Logger: logger,
 		Capabilities: func(batch.Placement) siteapi.Capabilities { return siteapi.Capabilities{} },
 		Downtime:     func() time.Time { return time.Time{} },
-		DiskNeed:     func() job.DiskNeed { return job.DiskNeed{} },
+		Disk:         disk.Unlimited(),
 	}
 	j := &job.Job{Services: site, Notes: new(job.Notes), Logger: logger, Slot: slots.Unlimited()}
 	j.Lease = siteapi.Lease{
 		Job: ID, Epoch: 1, Created: time.Now(), Resources: siteapi.Resources{MemoryBytes: 64 << 20}, RunLimitSeconds: 60,
 	}
 	j.Dir = jobdir.Of(site.WorkFolder, j.Ref())
+	j.Room = site.Disk.Add(j.Dir.Size)
 	if err := j.Dir.Create(); err != nil {
 		t.Fatal(err)
 	}

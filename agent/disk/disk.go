@@ -1,0 +1,162 @@
+// Package disk shares a disk of the agent among its attempts and its input cache. It adds three things to the disk's
+// room.Account: cached files give way, the files that a job has written are not reserved as well, and attempts wait for
+// their room in a fair order. DESIGN.md has the rules.
+package disk
+
+import (
+	"errors"
+	"math"
+	"sync"
+	"time"
+
+	"consort/shared/room"
+	"consort/shared/siteapi"
+)
+
+// Cache has files that can be deleted when their room is needed.
+type Cache interface {
+	// OnDisk returns how many bytes they take. It must not wait for the disk.
+	OnDisk() int64
+	// Evict deletes files of so many bytes, and reports whether it has deleted any.
+	Evict(bytes int64) bool
+}
+
+// Reserve returns what the agent keeps free on a disk. A tenth is enough on a small one.
+func Reserve(minFree int64) room.Limit { return room.Limit{Fraction: 0.1, Bytes: minFree} }
+
+// Disk is a file system. Its methods can be called concurrently.
+type Disk struct {
+	account *room.Account
+	reserve room.Limit
+	cache   Cache // nil: there is none on this disk
+
+	mu     sync.Mutex // never held while the file system is asked, because a file server can hang
+	holds  map[*Hold]struct{}
+	fullAt time.Time
+}
+
+// New returns the disk that measure describes. The cache may be nil.
+func New(measure func() (room.Disk, error), minFree int64, cache Cache) *Disk {
+	d := &Disk{reserve: Reserve(minFree), cache: cache, holds: map[*Hold]struct{}{}}
+	d.account = room.New(func() (room.Disk, error) {
+		now, err := measure()
+		d.Observe(now)
+		return now, err
+	})
+	return d
+}
+
+// Unlimited returns a disk on which everything fits.
+func Unlimited() *Disk { return New(func() (room.Disk, error) { return room.Disk{}, nil }, 0, nil) }
+
+// isFull tolerates the few blocks that a wrapper frees for its report, and those that a large write has not got.
+func isFull(now room.Disk) bool { return now.Free < min(1<<20, now.Size/100) }
+
+// Observe is told a measurement, without the cache as free space.
+func (d *Disk) Observe(now room.Disk) {
+	if !isFull(now) {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.fullAt = time.Now()
+}
+
+// Look measures the disk, for WasFull.
+func (d *Disk) Look() { _ = d.account.Check(0, d.reserve) }
+
+// WasFull reports whether the disk is full, or has been seen so since a time.
+func (d *Disk) WasFull(since time.Time) bool {
+	d.Look()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.fullAt.After(since)
+}
+
+// noLimit is the room on a disk whose size is not known. Sums of it do not overflow.
+const noLimit = math.MaxInt64 / 4
+
+// measure returns the bytes that are neither reserved nor in use, which can be negative, and those of the empty disk.
+// After an error there is no limit, so that the write itself reports the cause.
+func (d *Disk) measure() (spare, capacity int64) {
+	now, err := d.account.Disk()
+	if err != nil || now.Size == 0 {
+		return noLimit, noLimit
+	}
+	return now.Free - d.reserve.On(now) - d.account.Reserved(), now.Size - d.reserve.On(now)
+}
+
+// Spare returns how many bytes can be reserved without deleting cached files. It can be negative.
+func (d *Disk) Spare() int64 {
+	spare, _ := d.measure()
+	return spare
+}
+
+// Available is Spare with the room of the cached files.
+func (d *Disk) Available() int64 {
+	if d.cache == nil {
+		return d.Spare()
+	}
+	return d.Spare() + d.cache.OnDisk()
+}
+
+// makeRoom calls reserve, which fails with a *room.Shortage, until that succeeds or nothing more can give way.
+func (d *Disk) makeRoom(reserve func() error) error {
+	for isCounted := false; ; isCounted = true {
+		lack, isShort := errors.AsType[*room.Shortage](reserve())
+		switch {
+		case !isShort: // see measure
+			return nil
+		case lack.Never:
+			return lack
+		case !isCounted:
+			d.countFiles()
+		case d.cache == nil, lack.Needed > d.Available(), !d.cache.Evict(lack.Needed - d.Spare()):
+			return lack
+		}
+	}
+}
+
+// Stream is the room of a file that arrives in pieces. It lapses while none arrive.
+type Stream struct {
+	disk  *Disk
+	claim *room.Claim
+}
+
+// Stream returns a stream without any room yet. Close must follow.
+func (d *Disk) Stream() *Stream { return &Stream{d, d.account.Transfer()} }
+
+// Expect reserves the rest of the file. It fails with a *room.Shortage.
+func (s *Stream) Expect(bytes int64) error {
+	return s.disk.makeRoom(func() error { return s.claim.Reserve(bytes, s.disk.reserve) })
+}
+
+// Use is called before a piece is written. It fails with a *room.Shortage.
+func (s *Stream) Use(bytes int64) error {
+	return s.disk.makeRoom(func() error { return s.claim.Use(bytes, s.disk.reserve) })
+}
+
+func (s *Stream) Close() { s.claim.Release() }
+
+// Claim reserves room until release is called. It fails with a *room.Shortage.
+func (d *Disk) Claim(bytes int64) (release func(), _ error) {
+	claim := d.account.Claim()
+	return claim.Release, d.makeRoom(func() error { return claim.Reserve(bytes, d.reserve) })
+}
+
+// Offer returns what a poll says about the disk. In now, the cache counts as free. Offer does not ask the file system.
+func (d *Disk) Offer(now room.Disk) siteapi.DiskOffer {
+	capacity, free := now.Size-d.reserve.On(now), now.Free-d.reserve.On(now)
+	spare := free - d.account.Reserved()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for h := range d.holds {
+		if h.state == waiting {
+			// Further jobs that must wait would take the places of those that fit. The coordinators round sizes down.
+			return siteapi.DiskOffer{Bytes: capacity, Room: siteapi.RoundDisk(max(0, spare) / 4 * 3)}
+		}
+		free += max(h.inputs, h.used)
+	}
+	return siteapi.DiskOffer{Bytes: capacity, Room: siteapi.RoundDisk(min(max(0, free), capacity))}
+}
