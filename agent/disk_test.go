@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"archive/zip"
 	"bytes"
 	"errors"
 	"fmt"
@@ -144,7 +145,7 @@ func TestJobsGetTheSpaceOfTheCache(t *testing.T) {
 	}
 	s.await(refs...)
 
-	s.await(s.queue(23, 3*mib/2, "head -c 16M /dev/zero >scratch || exit 1", 16*mib))
+	s.await(s.queue(23, 3*mib/2, "head -c 15M /dev/zero >scratch || exit 1", 15*mib))
 }
 
 // TestJobWaitsForTheScratchSpaceOfEndedJobs has a job whose files stay after it has passed on its slot.
@@ -169,14 +170,39 @@ func TestJobWaitsForTheScratchSpaceOfEndedJobs(t *testing.T) {
 	s.await(next)
 }
 
+// TestIdleDownloadBlocksNobody has an archive that stages a file for a job with much scratch space.
+func TestIdleDownloadBlocksNobody(t *testing.T) {
+	s := newSmallSite(t)
+	asked, staged := make(chan struct{}, 10), make(chan struct{})
+	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, r *http.Request) {
+		asked <- struct{}{}
+		select {
+		case <-staged:
+			w.Write([]byte("data"))
+		case <-r.Context().Done():
+		}
+	})
+	s.start()
+	lease := s.leaseOfURL(url + "/x")
+	lease.Resources.ScratchBytes = 12 * mib
+	idle := s.c.Queue(lease)
+	<-asked
+
+	s.await(s.queue(0, mib, "true", 12*mib))
+	close(staged)
+	s.await(idle)
+}
+
 func TestInputsThatDoNotFitTwice(t *testing.T) {
 	s := newSmallSite(t)
 	s.start()
 	gate := filepath.Join(t.TempDir(), "open")
 	first := s.queue(0, 12*mib, "until [ -e "+gate+" ]; do sleep 0.05; done", 0)
-	s.c.Wait(first, "its start", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
+	s.awaitStart(first)
 	second := s.queue(1, 12*mib, "true", 0)
-	s.c.Wait(second, "a full disk", func(j agenttest.Job) bool { return strings.Contains(j.Facts.Reason, "is full") })
+	s.c.Wait(second, "a wait with its sizes", func(j agenttest.Job) bool {
+		return strings.Contains(j.Facts.Reason, "waits for disk space") && strings.Contains(j.Facts.Reason, "12.6 MB are needed")
+	})
 
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -208,11 +234,11 @@ func TestCacheStaysWithoutNeed(t *testing.T) {
 	s.await(s.queue(0, mib, "true", 0))
 	s.c.WaitPhase(s.queue(1, 10, "/bin/echo x >/dev/full; exit 1", 0), "ERROR")
 
-	// The jobs ask for more scratch space than the disk has for all of them, but share their input.
+	// The default scratch space of the jobs is more than the disk has, and is not reserved.
 	gate := filepath.Join(t.TempDir(), "open")
 	var refs []siteapi.AttemptRef
 	for range 4 {
-		refs = append(refs, s.queue(0, mib, "until [ -e "+gate+" ]; do sleep 0.05; done", 8*mib))
+		refs = append(refs, s.queue(0, mib, "until [ -e "+gate+" ]; do sleep 0.05; done", definition.DefaultSize))
 		s.c.Wait(refs[len(refs)-1], "its start", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
 	}
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {
@@ -238,28 +264,119 @@ func TestCacheCountsAsScratchSpace(t *testing.T) {
 	})
 }
 
-func TestInputThatCannotFitDoesNotStopTheSite(t *testing.T) {
+func TestInputThatCannotFitIsRefused(t *testing.T) {
 	s := newSmallSite(t)
 	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, r *http.Request) {
-		size, _ := strconv.Atoi(r.URL.Path[1:])
-		w.Write(make([]byte, size*mib))
+		if r.URL.Path == "/announced" {
+			w.Header().Set("Content-Length", strconv.Itoa(30*mib))
+		}
+		w.Write(make([]byte, 30*mib))
 	})
 	s.start()
-	s.c.WaitPhase(s.queue(0, 21*mib, "true", 0), "ERROR")
-
-	s.c.WaitPhase(s.queueURL(url+"/30"), "ERROR")
-
-	twice := s.queueURL(url + "/12") // it needs room for two copies
-	s.c.Wait(twice, "a full disk", func(j agenttest.Job) bool { return strings.Contains(j.Facts.Reason, "is full") })
-	s.await(s.queue(1, mib, "true", 0))
-	s.waitPoll("an offer while the job waits", func(p siteapi.PollRequest) bool { return !p.Drain && len(p.Attempts) == 1 })
+	for what, queue := range map[string]func() siteapi.AttemptRef{
+		"an upload":                    func() siteapi.AttemptRef { return s.queue(0, 19*mib, "true", 0) },
+		"an upload with scratch space": func() siteapi.AttemptRef { return s.queue(1, 10*mib, "true", 9*mib) },
+		"a download of known size":     func() siteapi.AttemptRef { return s.queueURL(url + "/announced") },
+		"a download of unknown size":   func() siteapi.AttemptRef { return s.queueURL(url + "/chunked") },
+		"an archive":                   func() siteapi.AttemptRef { return s.queueArchive(30) },
+	} {
+		j := s.c.WaitPhase(queue(), "ERROR")
+		if j.Class != "site-config" || !strings.Contains(j.Message, "the disk can hold only 18.9 MB") {
+			t.Errorf("%s: got %s: %s; want a refusal with the size of the disk", what, j.Class, j.Message)
+		}
+	}
+	if got := s.downloads(0, 19*mib) + s.downloads(1, 10*mib); got > 0 {
+		t.Errorf("the refused uploads were asked for %d times, want never", got)
+	}
+	s.await(s.queue(2, mib, "true", 0), s.queueArchive(15))
 }
 
-func (s *smallSite) queueURL(url string) siteapi.AttemptRef {
+// queueArchive queues a job with a small archive that has so many files of 1 MiB.
+func (s *smallSite) queueArchive(files int) siteapi.AttemptRef {
+	var packed bytes.Buffer
+	w := zip.NewWriter(&packed)
+	for i := range files {
+		f, _ := w.Create(fmt.Sprint(i)) // a buffer has no errors
+		f.Write(make([]byte, mib))
+	}
+	w.Close()
+
+	code := agenttest.Code("test -d data.txt && " + agenttest.Hello)
+	code["definition.toml"] = strings.Replace(code["definition.toml"], `from = ["upload"]`, "unpack = true", 1)
+	lease := s.c.Lease(code)
+	lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", SHA256: s.c.Content(packed.Bytes()), Size: int64(packed.Len())}}
+	return s.c.Queue(lease)
+}
+
+func (s *smallSite) awaitStart(ref siteapi.AttemptRef) {
+	s.t.Helper()
+	s.c.Wait(ref, "its start", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
+}
+
+func (s *smallSite) awaitShortage(ref siteapi.AttemptRef) {
+	s.t.Helper()
+	s.c.Wait(ref, "a wait for room", func(j agenttest.Job) bool { return strings.Contains(j.Facts.Reason, "waits for disk space") })
+}
+
+// TestScratchSpaceIsKeptUntilAbort also has more waiting jobs than the site has slots.
+func TestScratchSpaceIsKeptUntilAbort(t *testing.T) {
+	s := newSmallSite(t)
+	stop := s.start()
+	running := s.queue(0, 4*mib, "sleep 600", 10*mib)
+	s.awaitStart(running)
+	stop()
+	s.start()
+
+	var waiting []siteapi.AttemptRef
+	for i := range 5 {
+		waiting = append(waiting, s.queue(1+i, 6*mib, "true", 0))
+	}
+	for _, ref := range waiting {
+		s.awaitShortage(ref)
+	}
+	s.await(s.queue(9, mib, "true", 0))
+
+	for _, ref := range []siteapi.AttemptRef{waiting[0], running} {
+		s.c.Change(ref, func(j *agenttest.Job) { j.Phase = "ABORTED" })
+		s.c.WaitForgotten(ref)
+	}
+	s.await(waiting[1:]...)
+	if got := s.downloads(1, 6*mib); got > 0 {
+		t.Errorf("the input of the aborted job was asked for %d times, want never", got)
+	}
+}
+
+// TestJobFailsOnFullDisk has the journal on that disk too.
+func TestJobFailsOnFullDisk(t *testing.T) {
+	const fill = "cat /dev/zero >data 2>/dev/null; exit 1"
+	for name, c := range map[string]struct {
+		script      string
+		scratch     int64
+		class, says string
+	}{
+		"above its scratch space": {fill, 2 * mib, "definition", "more than its scratch space of 2 MiB"},
+		"with the default":        {fill, definition.DefaultSize, "site-transient", "the disk of site testsite was full"},
+		"by somebody else":        {"cat /dev/zero >../../../other 2>/dev/null; exit 1", 2 * mib, "site-transient", "was full"},
+		"by a quota":              {"echo 'Disk quota exceeded' >&2; exit 1", 2 * mib, "site-transient", "a disk quota"},
+		"not at all":              {"exit 1", 2 * mib, "definition", "exit code 1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSmallSite(t)
+			s.start()
+			j := s.c.WaitPhase(s.queue(0, 3*mib, c.script, c.scratch), "ERROR")
+			if j.Class != c.class || !strings.Contains(j.Message, c.says) {
+				t.Errorf("got %s: %s; want %s with %q", j.Class, j.Message, c.class, c.says)
+			}
+		})
+	}
+}
+
+func (s *smallSite) queueURL(url string) siteapi.AttemptRef { return s.c.Queue(s.leaseOfURL(url)) }
+
+func (s *smallSite) leaseOfURL(url string) siteapi.Lease {
 	code := agenttest.Code(agenttest.Hello)
 	code["definition.toml"] = strings.Replace(code["definition.toml"], `from = ["upload"]`, `from = ["url"]`, 1)
 	lease := s.c.Lease(code)
 	lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", URL: url}}
-	lease.Resources.ScratchBytes = 0
-	return s.c.Queue(lease)
+	return lease
 }

@@ -36,7 +36,7 @@ func TestTagsAndVersions(t *testing.T) {
 
 func TestRoundDown(t *testing.T) {
 	for n, want := range map[int64]int64{0: 0, 15: 15, 16: 16, 17: 16, 31: 30, 1000: 960, 1 << 40: 1 << 40, 1<<40 - 1: 15 << 36} {
-		if got := roundDown(n); got != want {
+		if got := siteapi.RoundDisk(n); got != want {
 			t.Errorf("%d: got %d, want %d", n, got, want)
 		}
 	}

@@ -120,7 +120,7 @@ func TestRecentUseProtectsFromEviction(t *testing.T) {
 }
 
 func TestFolderDoesNotEvictItself(t *testing.T) {
-	room := newCache(t, 100).RoomForFolder(0, 0)
+	room := newCache(t, 100).RoomForFolder(0)
 	room.Count(50)
 	got := []bool{room.Take(60), room.Take(40), room.Take(20)}
 	if want := []bool{false, true, false}; !slices.Equal(got, want) {

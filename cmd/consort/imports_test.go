@@ -124,7 +124,7 @@ var agentLayers = [][]string{
 	{"agent/client", "agent/staging"},
 	{"agent/jobfile", "agent/transfer", "agent/policy", "agent/audit", "agent/status", "agent/unpack",
 		"agent/partrecord", "agent/journal/wal", "agent/batch/outlook", "agent/attempt/cause", "agent/attempt/sharing",
-		"agent/rest", "agent/readwatch"},
+		"agent/rest", "agent/readwatch", "agent/disk"},
 }
 
 // clientLayers are the packages of the command line from top to bottom.

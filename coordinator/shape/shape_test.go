@@ -82,6 +82,35 @@ func TestRefusal(t *testing.T) {
 	}
 }
 
+func TestDisk(t *testing.T) {
+	const mb = 1_000_000
+	offer := siteapi.DiskOffer{Bytes: 900 * mb, Room: siteapi.RoundDisk(400 * mb)}
+	for _, c := range []struct {
+		input, scratch int64
+		offer          siteapi.DiskOffer
+		want           Rule
+	}{
+		{400 * mb, 0, offer, ""},
+		{400 * mb, gib, offer, ""}, // the default is not reserved
+		{400 * mb, 100 * mb, offer, RuleRoom},
+		{500 * mb, 500 * mb, offer, RuleDisk},
+		{2000 * mb, 0, siteapi.DiskOffer{}, ""}, // a released agent
+	} {
+		needs := From(&state.Job{Definition: "trial", DefinitionVersion: "1.0.0", RunLimitSeconds: 60}, &state.Spec{
+			Resources: &command.Resources{ScratchBytes: c.scratch}, Inputs: []*command.Input{{Size: c.input}},
+		})
+		poll := site(siteapi.AcceptRule{})
+		poll.Disk = c.offer
+		var got Rule
+		if reason := needs.Refusal(&Site{Name: "paris", Poll: poll}); reason != nil {
+			got = reason.Rule
+		}
+		if got != c.want {
+			t.Errorf("an input of %d bytes with %d of scratch space, at %+v: got %q, want %q", c.input, c.scratch, c.offer, got, c.want)
+		}
+	}
+}
+
 // TestPartitions checks that a rule's own capabilities replace those of the site, and that one suitable rule is enough.
 func TestPartitions(t *testing.T) {
 	long := siteapi.AcceptRule{Definition: "trial", Capabilities: &siteapi.Capabilities{MaxSeconds: 7 * 86400}}
