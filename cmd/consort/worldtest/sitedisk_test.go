@@ -55,7 +55,8 @@ func TestInputsLeaveTheScratchSpaceOfOthers(t *testing.T) {
 		return o.field(o.asOperator("token", "add", "--user", name, "-o", "json"), "token")
 	}
 	o.adaToken = addUser("ada")
-	bo := addUser("bo")
+	bo := *o // the same observatory, as another user sees it
+	bo.adaToken = addUser("bo")
 
 	disk := filepath.Join(o.dir, "disk")
 	o.must(os.Mkdir(disk, 0o700))
@@ -68,8 +69,8 @@ func TestInputsLeaveTheScratchSpaceOfOthers(t *testing.T) {
 	o.says(`sed -i -e '/^\(slots\|cores\) =/d' -e '/^\[batch\]/a slots = 8\ncores = 8' ` + site.configFile())
 	o.startSite(site, o.programs)
 
-	writer := o.mustRun(bo, "job", "submit", "writer", "-q")
-	o.wantPhase(writer, uws.Executing)
+	writer := bo.asAda("job", "submit", "writer", "-q")
+	bo.wantPhase(writer, uws.Executing)
 
 	for i := range 5 {
 		o.must(os.WriteFile(filepath.Join(o.dir, fmt.Sprint("in", i)), bytes.Repeat([]byte{byte(i)}, inputSize), 0o600))
@@ -84,8 +85,8 @@ func TestInputsLeaveTheScratchSpaceOfOthers(t *testing.T) {
 	}
 
 	tooLarge := o.asAda("job", "submit", "reader", "-q", "-f", "a=@in0", "-f", "b=@in1", "-f", "c=@in2")
-	o.wantPhase(o.mustRun(bo, "job", "submit", "reader", "-q", "-f", "a=@writer/definition.toml"), uws.Completed)
-	if job := o.job(writer); job.Phase != string(uws.Executing) || len(job.Attempts) != 1 {
+	bo.wantPhase(bo.asAda("job", "submit", "reader", "-q", "-f", "a=@writer/definition.toml"), uws.Completed)
+	if job := bo.job(writer); job.Phase != string(uws.Executing) || len(job.Attempts) != 1 {
 		t.Fatalf("Bo's job is %s (%+v) after %d attempts, want that its first one still runs", job.Phase, job.Error, len(job.Attempts))
 	}
 	eventually(o, "the large job says why no site takes it", func() error {
@@ -96,5 +97,5 @@ func TestInputsLeaveTheScratchSpaceOfOthers(t *testing.T) {
 	}
 
 	writeFile(t, filepath.Join(disk, "work", writer+"-1", "work", "stop"), "")
-	o.wantPhase(writer, uws.Completed)
+	bo.wantPhase(writer, uws.Completed)
 }
