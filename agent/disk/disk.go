@@ -30,9 +30,13 @@ type Disk struct {
 	reserve room.Limit
 	cache   Cache // nil: there is none on this disk
 
+	counting sync.Mutex
+
 	mu     sync.Mutex // never held while the file system is asked, because a file server can hang
 	holds  map[*Hold]struct{}
 	fullAt time.Time
+	count  count
+	spent  int64 // all that was ever reserved
 }
 
 // New returns the disk that measure describes. The cache may be nil.
@@ -86,54 +90,84 @@ func (d *Disk) measure() (spare, capacity int64) {
 	return now.Free - d.reserve.On(now) - d.account.Reserved(), now.Size - d.reserve.On(now)
 }
 
-// Spare returns how many bytes can be reserved without deleting cached files. It can be negative.
-func (d *Disk) Spare() int64 {
-	spare, _ := d.measure()
-	return spare
-}
-
-// Available is Spare with the room of the cached files.
-func (d *Disk) Available() int64 {
+func (d *Disk) cached() int64 {
 	if d.cache == nil {
-		return d.Spare()
+		return 0
 	}
-	return d.Spare() + d.cache.OnDisk()
+	return d.cache.OnDisk()
 }
 
-// makeRoom calls reserve, which fails with a *room.Shortage, until that succeeds or nothing more can give way.
-func (d *Disk) makeRoom(reserve func() error) error {
-	for isCounted := false; ; isCounted = true {
-		lack, isShort := errors.AsType[*room.Shortage](reserve())
-		switch {
-		case !isShort: // see measure
+// shown returns what is available by the account alone.
+func (d *Disk) shown() int64 {
+	spare, _ := d.measure()
+	return spare + d.cached()
+}
+
+// Available returns how many bytes can be reserved, with the room of the cached files. It can be negative.
+func (d *Disk) Available() int64 {
+	shown := d.shown()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return shown + d.credit(shown)
+}
+
+// Spare is Available without the room of the cached files.
+func (d *Disk) Spare() int64 { return d.Available() - d.cached() }
+
+// makeRoom calls reserve until that succeeds or nothing more can give way. It fails only with a *room.Shortage; see
+// measure.
+func (d *Disk) makeRoom(reserve func(keep room.Limit) error) error {
+	lack, isShort := errors.AsType[*room.Shortage](reserve(d.reserve))
+	if !isShort {
+		return nil
+	}
+	if lack.Never {
+		return lack
+	}
+
+	d.countFiles()
+	for lack.Needed <= d.Available() {
+		now, _ := d.account.Disk() // reserve has just measured it
+		credit := max(0, d.Available()-d.shown())
+		still, isShort := errors.AsType[*room.Shortage](reserve(room.Limit{Fraction: 1, Bytes: d.reserve.On(now) - credit}))
+		if !isShort {
 			return nil
-		case lack.Never:
-			return lack
-		case !isCounted:
-			d.countFiles()
-		case d.cache == nil, lack.Needed > d.Available(), !d.cache.Evict(lack.Needed - d.Spare()):
-			return lack
+		}
+		if d.cache == nil || !d.cache.Evict(max(1, still.Needed-d.Spare())) {
+			break
 		}
 	}
+	return lack
 }
 
 // Stream is the room of a file that arrives in pieces. It lapses while none arrive.
 type Stream struct {
-	disk  *Disk
-	claim *room.Claim
+	disk     *Disk
+	claim    *room.Claim
+	expected int64
 }
 
 // Stream returns a stream without any room yet. Close must follow.
-func (d *Disk) Stream() *Stream { return &Stream{d, d.account.Transfer()} }
+func (d *Disk) Stream() *Stream { return &Stream{disk: d, claim: d.account.Transfer()} }
 
 // Expect reserves the rest of the file. It fails with a *room.Shortage.
 func (s *Stream) Expect(bytes int64) error {
-	return s.disk.makeRoom(func() error { return s.claim.Reserve(bytes, s.disk.reserve) })
+	if err := s.disk.makeRoom(func(keep room.Limit) error { return s.claim.Reserve(bytes, keep) }); err != nil {
+		return err
+	}
+	s.disk.spend(bytes)
+	s.expected = bytes
+	return nil
 }
 
 // Use is called before a piece is written. It fails with a *room.Shortage.
 func (s *Stream) Use(bytes int64) error {
-	return s.disk.makeRoom(func() error { return s.claim.Use(bytes, s.disk.reserve) })
+	if err := s.disk.makeRoom(func(keep room.Limit) error { return s.claim.Use(bytes, keep) }); err != nil {
+		return err
+	}
+	s.disk.spend(max(0, bytes-s.expected))
+	s.expected = max(0, s.expected-bytes)
+	return nil
 }
 
 func (s *Stream) Close() { s.claim.Release() }
@@ -141,7 +175,11 @@ func (s *Stream) Close() { s.claim.Release() }
 // Claim reserves room until release is called. It fails with a *room.Shortage.
 func (d *Disk) Claim(bytes int64) (release func(), _ error) {
 	claim := d.account.Claim()
-	return claim.Release, d.makeRoom(func() error { return claim.Reserve(bytes, d.reserve) })
+	err := d.makeRoom(func(keep room.Limit) error { return claim.Reserve(bytes, keep) })
+	if err == nil {
+		d.spend(bytes)
+	}
+	return claim.Release, err
 }
 
 // Offer returns what a poll says about the disk. In now, the cache counts as free. Offer does not ask the file system.
@@ -151,6 +189,7 @@ func (d *Disk) Offer(now room.Disk) siteapi.DiskOffer {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	spare = max(spare, min(spare+d.count.twice, d.count.available)) // who waits keeps the count recent
 	for h := range d.holds {
 		if h.state == waiting {
 			// Further jobs that must wait would take the places of those that fit. The coordinators round sizes down.

@@ -111,6 +111,22 @@ func TestScratchSpaceCountsOnce(t *testing.T) {
 	})
 }
 
+func TestDeletedFilesKeepTheirRoom(t *testing.T) {
+	withSite(t, func(s *site) {
+		running := s.ask(0, 600).wantRoom("the first job")
+		running.Keep(0, 600)
+		running.write(600)
+		if _, err := s.Claim(300); err != nil {
+			t.Fatalf("a claim that fits beside the first job: %v", err)
+		}
+		running.files.Store(0)
+		s.used.Store(0)
+		if _, err := s.Claim(300); err == nil {
+			t.Error("a claim has got the room of files that were deleted after their count, want a shortage")
+		}
+	})
+}
+
 func TestJobThatFitsCostsLittle(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.ask(0, 0).wantRoom("a job without needs")

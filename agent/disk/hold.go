@@ -2,9 +2,7 @@ package disk
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"sync"
+	"errors"
 	"time"
 
 	"consort/shared/retry"
@@ -27,9 +25,7 @@ const (
 type Hold struct {
 	disk  *Disk
 	claim *room.Claim
-	count func() int64
-
-	counting sync.Mutex
+	size  func() int64
 
 	// The disk's mu guards these.
 	state           state
@@ -38,13 +34,12 @@ type Hold struct {
 	inputs, scratch int64
 	isPlaced        bool  // all inputs are on the disk
 	used            int64 // by its files, at the last count
-	isCounted       bool  // that count is recent
 }
 
-// Add returns the hold of an attempt. count returns how many bytes its files take; it is called only when room is short.
+// Add returns the hold of an attempt. size returns how many bytes its files take; it is called only when room is short.
 // Remove must follow.
-func (d *Disk) Add(count func() int64) *Hold {
-	h := &Hold{disk: d, claim: d.account.Claim(), count: count}
+func (d *Disk) Add(size func() int64) *Hold {
+	h := &Hold{disk: d, claim: d.account.Claim(), size: size}
 	h.change(func() { d.holds[h] = struct{}{} })
 	return h
 }
@@ -62,24 +57,23 @@ func (h *Hold) change(edit func()) {
 	h.disk.mu.Lock()
 	defer h.disk.mu.Unlock()
 	edit()
-	if h.state == granted {
-		h.claim.Set(h.missing(h.inputs))
-	} else {
-		h.claim.Release()
-	}
+	h.claim.Set(h.claimed())
 }
 
-// missing returns how much the attempt may still write. An old count is not used, because the code may have deleted its
-// files and need their room again. The caller holds mu.
-func (h *Hold) missing(inputs int64) int64 {
-	all := inputs + h.scratch
-	if h.isCounted {
-		all = max(0, all-h.used)
+// claimed returns the room that the attempt has in the account. The caller holds mu.
+func (h *Hold) claimed() int64 {
+	if h.state != granted {
+		return 0
 	}
+	return h.needs(h.inputs)
+}
+
+// needs returns how much the attempt may write with such inputs. The caller holds mu.
+func (h *Hold) needs(inputs int64) int64 {
 	if h.isPlaced {
-		return min(all, h.scratch)
+		return h.scratch
 	}
-	return all
+	return inputs + h.scratch
 }
 
 // Await waits until it has reserved the room of inputs and scratch space. So many bytes beside them must be available
@@ -187,13 +181,6 @@ func (d *Disk) willFit(bytes int64) bool {
 // Grow reserves the room for inputs that have turned out to be larger, and ends a pause. It does not wait, because two
 // attempts could wait for each other: it fails with a *room.Shortage, and the attempt must begin again.
 func (h *Hold) Grow(inputs int64) error {
-	h.disk.mu.Lock()
-	isEnough := h.state == granted && inputs <= h.inputs
-	inputs = max(inputs, h.inputs)
-	h.disk.mu.Unlock()
-	if isEnough {
-		return nil
-	}
 	if lack := h.reserve(inputs); lack != nil {
 		return lack
 	}
@@ -201,28 +188,25 @@ func (h *Hold) Grow(inputs int64) error {
 }
 
 func (h *Hold) reserve(inputs int64) *room.Shortage {
-	d := h.disk
-	lack := d.makeRoom(func() error {
-		d.mu.Lock()
-		missing := h.missing(inputs)
-		d.mu.Unlock()
-		if missing == 0 {
-			return nil
-		}
-		return h.claim.Reserve(missing, d.reserve)
-	})
+	h.disk.mu.Lock()
+	inputs = max(inputs, h.inputs)
+	more := h.needs(inputs) - h.claimed()
+	h.disk.mu.Unlock()
 
-	h.change(func() {
-		if lack != nil {
-			return
+	if more > 0 {
+		release, err := h.disk.Claim(more)
+		if lack, isShort := errors.AsType[*room.Shortage](err); isShort {
+			return lack
 		}
+		defer release()
+	}
+	h.change(func() {
 		if h.state != granted {
 			h.since = time.Now()
 		}
 		h.state, h.inputs = granted, inputs
 	})
-	shortage, _ := lack.(*room.Shortage)
-	return shortage
+	return nil
 }
 
 // Pause lends the room that the attempt has not used to others, until Grow.
@@ -250,37 +234,4 @@ func (h *Hold) WaitsSince() time.Time {
 		return time.Time{}
 	}
 	return h.since
-}
-
-// countFiles finds out what the attempts have written.
-func (d *Disk) countFiles() {
-	d.mu.Lock()
-	all := slices.Collect(maps.Keys(d.holds))
-	d.mu.Unlock()
-	for _, h := range all {
-		h.countFiles()
-	}
-}
-
-// countFiles does nothing if the last count is recent, or another one is under way.
-func (h *Hold) countFiles() {
-	if !h.counting.TryLock() {
-		return
-	}
-	defer h.counting.Unlock()
-	h.disk.mu.Lock()
-	isNeedless := h.isCounted || h.state == waiting
-	attempts := len(h.disk.holds)
-	h.disk.mu.Unlock()
-	if isNeedless {
-		return
-	}
-
-	begun := time.Now()
-	used := h.count()
-	h.change(func() { h.used, h.isCounted = used, true })
-
-	// A job can have millions of files, and a site thousands of jobs. Counting must leave the file server to them.
-	validity := max(2*time.Second, 20*time.Since(begun), time.Duration(attempts)*50*time.Millisecond)
-	time.AfterFunc(validity, func() { h.change(func() { h.isCounted = false }) })
 }

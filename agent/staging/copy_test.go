@@ -131,7 +131,7 @@ func TestFolderDoesNotEvictItself(t *testing.T) {
 func TestPurgedCache(t *testing.T) {
 	c := newCache(t, 0)
 	check(t, os.RemoveAll(c.cfg.Dir))
-	if !c.RoomForFolder(0, 0).Take(1) {
+	if !c.RoomForFolder(0).Take(1) {
 		t.Error("the cache takes no file after a purge")
 	}
 	check(t, os.RemoveAll(c.cfg.Dir))
