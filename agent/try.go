@@ -19,6 +19,7 @@ import (
 	"consort/agent/attempt/job"
 	"consort/agent/attempt/trial"
 	"consort/agent/attempt/workspace"
+	"consort/agent/disk"
 	"consort/agent/policy"
 	"consort/agent/staging"
 	"consort/shared/definition"
@@ -98,7 +99,7 @@ func (a *Agent) openAlone(ctx context.Context, state, work string, opened *close
 	if err != nil {
 		return err
 	}
-	a.rt.Disk = a.rt.Cache.DiskOf(work)
+	a.rt.Disk = disk.Unlimited() // no other job needs the room
 	if err := a.openBatch(filepath.Join(state, "batch"), opened); err != nil {
 		return err
 	}
