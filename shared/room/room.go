@@ -115,6 +115,13 @@ func (a *Account) Check(bytes int64, keep Limit) error {
 	return claim.Reserve(bytes, keep)
 }
 
+// Reserved returns the bytes that all claims have yet to write. It does not measure the disk.
+func (a *Account) Reserved() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.Claim().reservedByOthers()
+}
+
 // Claim returns a claim without any room yet. It holds until Release.
 func (a *Account) Claim() *Claim { return &Claim{account: a} }
 
