@@ -5,10 +5,10 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"consort/coordinator/content"
 	"consort/shared/ids"
-	"consort/shared/retry"
 	"consort/shared/room"
 	"consort/shared/siteapi"
 )
@@ -51,8 +51,8 @@ type Reservation struct {
 	key    string
 	busy   atomic.Int32 // see KeepAlive
 
-	mu   sync.Mutex
-	stop func() // ends the renewals; nil: there are none
+	mu      sync.Mutex
+	renewal *time.Timer // nil: no room is held on other nodes
 }
 
 // NewReservation returns a Reservation in which nothing is reserved yet. The caller calls Release.
@@ -81,9 +81,7 @@ func (r *Reservation) Reserve(ctx context.Context, total, present int64) error {
 		r.Room.Release()
 		return err
 	}
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	r.stop = stop
-	go r.renew(life, total)
+	r.renewLater(total)
 	return nil
 }
 
@@ -92,25 +90,33 @@ type elsewhereError struct{ error }
 
 func (e elsewhereError) Unwrap() []error { return []error{e.error, ErrElsewhere} }
 
-// renew keeps the room on the other nodes for as long as that on this one.
-func (r *Reservation) renew(ctx context.Context, total int64) {
-	for retry.Sleep(ctx, renewEvery) == nil {
+// renewLater keeps the room on the other nodes for as long as that on this one. The caller holds mu.
+func (r *Reservation) renewLater(total int64) {
+	var own *time.Timer
+	own = time.AfterFunc(renewEvery, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.renewal != own {
+			return
+		}
 		if r.busy.Load() > 0 {
 			r.Renew()
-		} else if r.IsIdle() {
-			continue
 		}
-		_ = r.copies.HoldRoom(ctx, r.key, total) // the copy finds out if the room is gone
-	}
+		if r.busy.Load() > 0 || !r.IsIdle() {
+			_ = r.copies.HoldRoom(context.Background(), r.key, total) // the copy finds out if the room is gone
+		}
+		r.renewLater(total)
+	})
+	r.renewal = own
 }
 
 // stopRenewals reports whether there were any. The caller holds mu.
 func (r *Reservation) stopRenewals() bool {
-	if r.stop == nil {
+	if r.renewal == nil {
 		return false
 	}
-	r.stop()
-	r.stop = nil
+	r.renewal.Stop()
+	r.renewal = nil
 	return true
 }
 
