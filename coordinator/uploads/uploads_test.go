@@ -23,8 +23,8 @@ import (
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
-	"consort/shared/testenv"
 	"consort/shared/room"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
