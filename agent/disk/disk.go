@@ -129,7 +129,8 @@ func (d *Disk) makeRoom(reserve func(keep room.Limit) error) error {
 	for lack.Needed <= d.Available() {
 		now, _ := d.account.Disk() // reserve has just measured it
 		credit := max(0, d.Available()-d.shown())
-		still, isShort := errors.AsType[*room.Shortage](reserve(room.Limit{Fraction: 1, Bytes: d.reserve.On(now) - credit}))
+		keep := d.reserve.On(now) - credit // it can be negative
+		still, isShort := errors.AsType[*room.Shortage](reserve(room.Limit{Bytes: keep, AtLeast: keep}))
 		if !isShort {
 			return nil
 		}

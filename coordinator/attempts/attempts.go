@@ -67,6 +67,7 @@ type Uploads interface {
 	Sealed(job string, epoch uint64) (bool, error)
 	Seal(ctx context.Context, job string, epoch uint64, files []sftpserver.ManifestFile) error
 	SealInMemory(ctx context.Context, job string, epoch uint64, files []sftpserver.ManifestFile) error
+	EmptyIfIdle(job string, epoch uint64) error
 	KeepRoom(job string, epoch uint64) (release func())
 	Discard(ctx context.Context, job string, epoch uint64) error
 	DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error

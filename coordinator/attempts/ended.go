@@ -9,6 +9,8 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/retry"
+	"consort/shared/siteapi"
+	"consort/shared/uws"
 )
 
 // discardEvery is how long the upload of an attempt can stay after the attempt has ended through another node.
@@ -32,8 +34,28 @@ func (s *Service) discardEnded(ctx context.Context) error {
 		if epoch >= command.FirstSnapshotUpload {
 			return true // package running deletes it
 		}
-		return catchUp() != nil || !s.hasEndedLocal(job, epoch)
+		if catchUp() != nil {
+			return true
+		}
+		if s.hasEndedLocal(job, epoch) {
+			return false
+		}
+		if !isStayUpload(epoch) && s.isGivenUpLocal(job) { // its site may never come back to close the attempt
+			s.warn("cannot delete the uploaded files of an aborted job", siteapi.AttemptRef{Job: job, Epoch: epoch},
+				s.cfg.Uploads.EmptyIfIdle(job, epoch))
+		}
+		return true
 	})
+}
+
+// isGivenUpLocal reports whether this node's state says that a job was aborted or deleted.
+func (s *Service) isGivenUpLocal(id string) bool {
+	var j *state.Job
+	err := s.viewLocal(func(v *state.View) (err error) {
+		j, err = v.Job(id)
+		return err
+	})
+	return err == nil && (j.Deleted || uws.Phase(j.Phase).Final())
 }
 
 // hasEndedLocal reports whether this node's state has no use for an upload. After an error, it reports false.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"consort/coordinator/content"
 	"consort/coordinator/filestore"
@@ -50,13 +51,15 @@ type attemptFolder struct {
 	id  attemptID
 	dir string
 
-	sealing sync.Mutex // one seal or discard at a time
-	inStore bool       // all sealed files are in the store; guarded by sealing
-	state   atomic.Int32
-	bytes   atomic.Int64                          // sum of the files' sizes
-	entries atomic.Int64                          // files and directories that were made
-	room    atomic.Pointer[filestore.Reservation] // see Uploads.roomOf
-	refused atomic.Pointer[refusal]               // nil unless the outputs wait for room
+	sealing    sync.Mutex // one seal or discard at a time
+	inStore    bool       // all sealed files are in the store; guarded by sealing
+	state      atomic.Int32
+	bytes      atomic.Int64                          // sum of the files' sizes
+	entries    atomic.Int64                          // files and directories that were made
+	room       atomic.Pointer[filestore.Reservation] // see Uploads.roomOf
+	refused    atomic.Pointer[refusal]               // nil unless the outputs wait for room
+	lastWrite  atomic.Pointer[time.Time]             // nil: none in this process
+	wasEmptied atomic.Bool                           // see Uploads.EmptyIfIdle
 
 	mu       sync.Mutex
 	files    map[string]*upload // nil until load

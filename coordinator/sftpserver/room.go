@@ -135,6 +135,7 @@ func (us *Uploads) checkOpen(ctx context.Context, a *attemptFolder, l Lease) err
 
 // writeInRoom calls write if there is room for so many bytes.
 func (us *Uploads) writeInRoom(a *attemptFolder, l Lease, bytes int, write func() error) error {
+	a.lastWrite.Store(new(time.Now()))
 	err := us.roomOf(a, l).Use(bytes)
 	if err == nil && a.refused.Load() == nil {
 		err = write()
@@ -152,6 +153,24 @@ func (us *Uploads) writeInRoom(a *attemptFolder, l Lease, bytes int, write func(
 // refuse notes that outputs do not fit, and removes those that have arrived.
 func (a *attemptFolder) refuse(total int64, reason error, isRepeated bool) {
 	a.refused.Store(&refusal{Waiting{a.id.job, total, reason}, time.Now(), isRepeated})
+	a.empty()
+}
+
+// EmptyIfIdle removes the files of an attempt that has not sent any bytes for a while, unless they are sealed. It does so
+// only once, so that a site that is slow or has to wait for its turn can still deliver them.
+func (us *Uploads) EmptyIfIdle(job string, epoch uint64) error {
+	a, err := us.folder(attemptID{job, epoch})
+	if err != nil || a.bytes.Load() == 0 {
+		return err
+	}
+	if last := a.lastWrite.Load(); (last == nil || time.Since(*last) > room.IdleTime) && !a.wasEmptied.Swap(true) {
+		a.empty()
+	}
+	return nil
+}
+
+// empty gives up the folder's room, and removes its files unless they are sealed.
+func (a *attemptFolder) empty() {
 	a.releaseRoom()
 
 	a.mu.Lock()

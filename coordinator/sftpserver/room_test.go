@@ -82,3 +82,20 @@ func TestOutputsWithoutReservation(t *testing.T) {
 		t.Errorf("after the end of the attempt, %+v still wait, want none", waiting)
 	}
 }
+
+func TestIdleOutputsAreRemoved(t *testing.T) {
+	w, stored := worldWithRoom(t, 4<<20)
+	job := w.lease("here", 1)
+	key := w.site("here")
+	wantStored := func(when string, want int64) {
+		t.Helper()
+		check(t, w.uploads.EmptyIfIdle(job, 1))
+		if got := stored(); got != want {
+			t.Errorf("%s: %d bytes are on the disk, want %d", when, got, want)
+		}
+	}
+	check(t, sendZeros(w.sftp("here", key), job, 2<<20))
+	wantStored("while they arrive", 2<<20)
+	w.restart()
+	wantStored("when no more arrive", 0)
+}

@@ -155,7 +155,7 @@ func (r *receiver) add(ctx context.Context, t *transfer, o order, piece *Piece) 
 		return wrongOffset(o.Offset, received.Size)
 	}
 	if t.room.IsIdle() {
-		if err := t.room.Reserve(ctx, record.Size+o.Following, o.Offset); err != nil {
+		if err := r.reserve(ctx, t, record, o); err != nil {
 			return err
 		}
 	}

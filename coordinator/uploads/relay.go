@@ -34,6 +34,7 @@ type reply struct {
 var relayedErrors = map[string]error{
 	"not-found": ErrNotFound, "offset": ErrOffset, "locked": ErrLocked, "checksum": ErrChecksum,
 	"too-large": content.ErrTooLarge, "disk-low": content.ErrDiskLow, "disk-small": content.ErrDiskSmall,
+	"away": ErrAway,
 }
 
 type relayedError struct {

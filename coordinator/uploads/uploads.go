@@ -162,7 +162,7 @@ func (s *Service) create(
 			return nil, err
 		}
 	}
-	if err := s.cfg.Files.CheckUpload(ctx, begin.Size+following); err != nil {
+	if err := s.CheckRoom(ctx, p, begin.Size, following); err != nil {
 		return nil, err
 	}
 	if _, err := command.Do(ctx, s.cfg.Log, p.Command(begin)); err != nil {

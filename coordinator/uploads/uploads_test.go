@@ -252,30 +252,57 @@ func TestDiskAndOperatorLimit(t *testing.T) {
 	u.begin(60 << 30)
 }
 
-// TestOnlyArrivingUploadsHoldRoom has room for 1000 bytes.
 func TestOnlyArrivingUploadsHoldRoom(t *testing.T) {
+	const mb = 1_000_000
 	coordtest.FakeTime(t, func(t *testing.T) {
 		var free atomic.Int64
-		free.Store(5<<30 + 1000)
+		free.Store(5<<30 + 10*mb)
 		n := coordtest.New(t, coordtest.InMemory, withFreeSpace(&free))
 		ada, bob := alice(t, n), user{n, t, coordtest.Bob}
-		first := ada.begin(400)
-		waiting := bob.begin(1000)
+		first := ada.begin(4 * mb)
+		waiting := bob.begin(10 * mb)
 
-		ada.patch(204, first, 0, "a", "Upload-Following", "500")
+		ada.patch(204, first, 0, "a", "Upload-Following", fmt.Sprint(5*mb))
 		free.Add(-1)
 		bob.patch(503, waiting, 0, "b")
-		bob.want(503, "POST", uploadsPath, "", "Upload-Length", "101")
-		bob.want(204, "DELETE", bob.begin(100), "")
+		bob.want(503, "POST", uploadsPath, "", "Upload-Length", fmt.Sprint(mb+1))
+		bob.want(204, "DELETE", bob.begin(mb), "")
 
 		time.Sleep(room.IdleTime)
-		later := bob.begin(999)
+		later := bob.begin(9 * mb)
 		bob.patch(204, later, 0, "b")
-		free.Add(-1)
 		ada.patch(503, first, 1, "a")
 		bob.want(204, "DELETE", later, "")
-		ada.patch(204, first, 1, strings.Repeat("a", 399))
+		ada.patch(204, first, 1, strings.Repeat("a", 4*mb-1))
 	})
+}
+
+// TestFilesThatFollow has room for 100 kB.
+func TestFilesThatFollow(t *testing.T) {
+	var free atomic.Int64
+	free.Store(5<<30 + 100_000)
+	u := alice(t, coordtest.New(t, withFreeSpace(&free)))
+	file := fmt.Sprintf("/api/v1/sweeps/s/files/%x", sha256.Sum256([]byte("a")))
+	u.want(413, "PUT", "/api/v1/sweeps/s/files", "a", "Upload-Following", fmt.Sprint(1<<40))
+	u.want(503, "PUT", file, "a", "Upload-Following", "100000")
+	u.want(204, "PUT", file, "a", "Upload-Following", "90000")
+
+	u.want(503, "POST", uploadsPath, "", "Upload-Length", "60000", "Upload-Following", "60000")
+	u.patch(204, u.begin(60_000), 0, strings.Repeat("b", 60_000))
+	u.patch(204, u.begin(60_000, "Upload-Following", "60000"), 0, "c", "Upload-Following", "60000") // that file has arrived
+}
+
+func TestFullNodeSendsItsUploadsElsewhere(t *testing.T) {
+	var free atomic.Int64
+	free.Store(100 << 30)
+	u := alice(t, coordtest.New(t, coordtest.WithPeers, withFreeSpace(&free)))
+	u.AddNode()
+	u.AddNode()
+	upload := u.begin(10 << 20)
+	free.Store(5 << 30)
+	if text := u.want(503, "PATCH", upload, "a", "Upload-Offset", "0").Text(); !strings.Contains(text, "upload-away") {
+		t.Errorf("the refusal is %s, want the code after which clients begin again at another node", text)
+	}
 }
 
 func TestExpiry(t *testing.T) {

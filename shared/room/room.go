@@ -15,8 +15,10 @@ const (
 	IdleTime = 15 * time.Second
 	// startTime is how long it holds before its first bytes.
 	startTime = 3 * time.Second
-	// slowestTransfer is how long a transfer may need at its present speed without counting as idle.
-	slowestTransfer = 7 * 24 * time.Hour
+	// A transfer also counts as idle if it has fewer bytes per second than slowestRate, or would need longer than
+	// longestTransfer at its present speed.
+	slowestRate     = 100_000
+	longestTransfer = 7 * 24 * time.Hour
 	// measureGap is how long a measurement serves for writes. Each packet of an upload needs one.
 	measureGap = 250 * time.Millisecond
 	// block is what most file systems allocate at least.
@@ -45,6 +47,7 @@ func OnDisk(size int64) int64 { return max(size, size+block-1) / block * block }
 type Shortage struct {
 	Needed   int64
 	Spare    int64 // free above the limit, and not reserved
+	Reserved int64 // by others
 	Capacity int64 // the size of the disk less the limit
 	Never    bool  // they would not fit on the empty disk either
 }
@@ -54,7 +57,11 @@ func (s *Shortage) Error() string {
 	if s.Never {
 		return fmt.Sprintf("%s are needed, but the disk can hold only %s", needed, config.Size(s.Capacity).Decimal())
 	}
-	return fmt.Sprintf("%s are needed, but only %s are available", needed, config.Size(s.Spare).Decimal())
+	text := fmt.Sprintf("%s are needed, but only %s are available", needed, config.Size(s.Spare).Decimal())
+	if s.Reserved > 0 {
+		text += fmt.Sprintf(", and %s are reserved for files that are still being written", config.Size(s.Reserved).Decimal())
+	}
+	return text
 }
 
 // Account has the claims on one disk. Its methods and those of its claims can be called concurrently.
@@ -192,8 +199,9 @@ func (c *Claim) use(bytes int64, keep Limit) error {
 	c.written += bytes
 	c.account.written += bytes
 	share := float64(bytes) / float64(max(1, c.written+c.missing))
-	earned := max(0, c.until.Sub(now)) + time.Duration(share*float64(slowestTransfer))
-	c.until = now.Add(min(earned, IdleTime))
+	earned := min(share*longestTransfer.Seconds(), float64(bytes)/slowestRate, IdleTime.Seconds())
+	left := max(0, c.until.Sub(now)) + time.Duration(earned*float64(time.Second))
+	c.until = now.Add(min(left, IdleTime))
 	return nil
 }
 
@@ -222,7 +230,7 @@ func (c *Claim) shortage(bytes int64, keep Limit, others int64) error {
 	if bytes > capacity-c.written {
 		return &Shortage{Needed: max(bytes, bytes+c.written), Capacity: capacity, Never: true}
 	}
-	return &Shortage{Needed: bytes, Spare: max(0, spare), Capacity: capacity}
+	return &Shortage{Needed: bytes, Spare: max(0, spare), Reserved: others, Capacity: capacity}
 }
 
 // Set replaces the bytes that the claim has yet to write, whether they fit or not. It is for a writer that cannot be

@@ -123,3 +123,20 @@ func TestIdleTransferBlocksNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowTransferBlocksNobody(t *testing.T) {
+	for rate, want := range map[int64]bool{8_000: false, 200_000: true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDisk(gb)
+			c := d.Transfer()
+			must(t, c.Reserve(gb, keep))
+			for range 10 {
+				must(t, d.write(c, rate))
+				time.Sleep(time.Second)
+			}
+			if holds := d.Check(gb/2, keep) != nil; holds != want {
+				t.Errorf("a transfer of %d bytes per second holds its room: %v, want %v", rate, holds, want)
+			}
+		})
+	}
+}

@@ -139,7 +139,7 @@ type HeldFiles struct {
 
 // sendFolder sends the files that the server lacks.
 func (c *Client) sendFolder(ctx context.Context, s *Submission, f *hashedFolder) error {
-	err := c.sendBatch(ctx, f.held(), nil)
+	err := c.sendBatch(ctx, f.held(), nil, 0)
 	if isOfProxy(err, http.StatusMethodNotAllowed) {
 		return notResumable{errors.New("a proxy refuses the method PUT")}
 	}
@@ -195,7 +195,7 @@ func (c *Client) sendMembers(ctx context.Context, f HeldFiles, missing []SweepFi
 			batch = append(batch, filelist.Entry{Path: m.SHA256, SHA256: m.SHA256, Size: m.Size})
 		} else {
 			own, before := t, sent
-			own.following = total - sent - m.Size
+			own.Following = total - sent - m.Size
 			own.Progress = func(_ string, n, _ int64) { t.progress(f.Title, before+n, total) }
 			file, err := f.Open(filelist.Entry{SHA256: m.SHA256, Size: m.Size})
 			if err == nil {
@@ -207,6 +207,7 @@ func (c *Client) sendMembers(ctx context.Context, f HeldFiles, missing []SweepFi
 			sent += m.Size
 		}
 		if len(batch) == batchFiles || batch.Size() >= batchBytes || i == len(missing)-1 {
+			t.Following = total - sent - batch.Size()
 			if err := c.sendBatchPatiently(ctx, f, batch, t); err != nil {
 				return err
 			}
@@ -220,13 +221,13 @@ func (c *Client) sendMembers(ctx context.Context, f HeldFiles, missing []SweepFi
 func (c *Client) sendBatchPatiently(ctx context.Context, f HeldFiles, batch filelist.List, t UploadOptions) error {
 	pause := retry.Backoff{First: 200 * time.Millisecond, Max: 5 * time.Second}
 	for end := time.Now().Add(cmp.Or(t.Outage, DefaultOutage)); ; {
-		if err := c.sendBatch(ctx, f, batch); !IsTemporary(err) || time.Now().After(end) || pause.Wait(ctx, 0) != nil {
+		if err := c.sendBatch(ctx, f, batch, t.Following); !IsTemporary(err) || time.Now().After(end) || pause.Wait(ctx, 0) != nil {
 			return err
 		}
 	}
 }
 
-func (c *Client) sendBatch(ctx context.Context, f HeldFiles, batch filelist.List) error {
+func (c *Client) sendBatch(ctx context.Context, f HeldFiles, batch filelist.List, following int64) error {
 	archive, err := filelist.NewTar(batch, "", f.Open)
 	if err != nil {
 		return err
@@ -234,7 +235,7 @@ func (c *Client) sendBatch(ctx context.Context, f HeldFiles, batch filelist.List
 	defer archive.Close()
 	return c.doAnySize(ctx, &request{
 		method: http.MethodPut, path: APIPrefix + sweepPath(f.Holder) + "/files", repeatable: true,
-		header: http.Header{"Content-Type": {"application/octet-stream"}}, length: archive.Size(),
+		header: fileHeader(following), length: archive.Size(),
 		body: func() io.Reader { return io.NewSectionReader(archive, 0, archive.Size()) },
 	}, 0)
 }

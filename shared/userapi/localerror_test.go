@@ -30,7 +30,7 @@ func TestLocalErrorIsNotRetried(t *testing.T) {
 	if !errors.Is(err, fs.ErrNotExist) || IsTemporary(err) {
 		t.Errorf("the upload of a removed file gives %v, want its own final error", err)
 	}
-	err = c.UploadSweepFile(t.Context(), "h", file, strings.NewReader("a"))
+	err = c.UploadSweepFile(t.Context(), "h", file, strings.NewReader("a"), 0)
 	if !errors.Is(err, errShorter) || IsTemporary(err) {
 		t.Errorf("the upload of a truncated file gives %v, want the final error %q", err, errShorter)
 	}

@@ -53,8 +53,11 @@ type UploadOptions struct {
 	Outage time.Duration
 	// AwayFor is how long to wait for the coordinator with the first part, while others answer. Zero: 2 minutes.
 	AwayFor time.Duration
-
-	following int64 // see UploadFollowingHeader
+	// Following is the size in bytes of the files that are sent later for the same job or sweep. The server accepts a
+	// file only if they fit too.
+	Following int64
+	// InParallel says that other files are sent meanwhile, so that not each of them reserves the room of Following.
+	InParallel bool
 }
 
 func (t UploadOptions) note(format string, args ...any) {
@@ -171,7 +174,7 @@ func (s *sender) begin(ctx context.Context) error {
 		header: http.Header{
 			TusHeader: {TusVersion}, KeyHeader: {s.key}, UploadMetadataHeader: {s.metadata},
 			UploadLengthHeader:    {strconv.FormatInt(s.file.size, 10)},
-			UploadFollowingHeader: {strconv.FormatInt(s.following, 10)},
+			UploadFollowingHeader: {strconv.FormatInt(s.Following, 10)},
 		},
 	})
 	if err == nil {
@@ -249,11 +252,15 @@ func (s *sender) sendPiece(ctx context.Context) error {
 	length := min(s.piece, max(smallestPiece, s.client.proxy.pieceLimit()), s.file.size-offset)
 	server := s.client.servers.Current()
 	s.sent = max(s.sent, offset+length)
+	following := s.Following
+	if s.InParallel {
+		following = 0
+	}
 	err := s.client.sendOnce(ctx, server, &request{
 		method: http.MethodPatch, path: APIPrefix + uploadPath(s.upload.ID), repeatable: true, length: length,
 		header: http.Header{
 			TusHeader: {TusVersion}, "Content-Type": {PieceType}, UploadOffsetHeader: {strconv.FormatInt(offset, 10)},
-			UploadFollowingHeader: {strconv.FormatInt(s.following, 10)},
+			UploadFollowingHeader: {strconv.FormatInt(following, 10)},
 		},
 		body: func() io.Reader { return &pieceReader{s, offset, offset + length} },
 	})
@@ -335,7 +342,7 @@ func (s *sender) recoverFrom(ctx context.Context, err error) error {
 	case s.upload != nil && IsNotFound(err):
 		err = s.beginAgain(ctx, "the server no longer has the part that was already uploaded")
 	case hasCode(err, "upload-away") && time.Since(s.awaySince) >= cmp.Or(s.AwayFor, defaultAwayFor):
-		err = s.beginAgain(ctx, "the coordinator that has the uploaded part is still unreachable")
+		err = s.beginAgain(ctx, "the coordinator that has the uploaded part is still unreachable or full")
 	}
 	_, isUnreachable := errors.AsType[*Unreachable](err) // also an unknown name: a laptop that wakes up has no network yet
 	mayPass := isUnreachable || IsTemporary(err) || isStatus(err, http.StatusConflict) || isStatus(err, http.StatusLocked)
@@ -426,12 +433,12 @@ func (c *Client) sendLargeFiles(ctx context.Context, files []Upload, from int64,
 	for i, u := range files {
 		if _, isSent := u.Content.(uploadID); !isSent && u.Size >= from && !u.IsFolder() {
 			large = append(large, i)
-			t.following += u.Size
+			t.Following += u.Size
 		}
 	}
 	for _, i := range large {
 		u := files[i]
-		t.following -= u.Size
+		t.Following -= u.Size
 		done, err := c.Upload(ctx, u, t)
 		if errors.Is(err, errNotResumable) {
 			t.note("%s is uploaded in one request, which cannot be resumed: a resumable upload would count as a new "+
@@ -450,7 +457,7 @@ func (c *Client) SendSweepFile(
 	ctx context.Context, sweep, name string, f SweepFile, content io.ReaderAt, t UploadOptions,
 ) error {
 	if f.Size < ResumableFrom {
-		if err := c.UploadSweepFile(ctx, sweep, f, content); !needsPieces(err, f.Size) {
+		if err := c.UploadSweepFile(ctx, sweep, f, content, t.Following); !needsPieces(err, f.Size) {
 			return err
 		}
 	}

@@ -94,13 +94,17 @@ func (c *Client) MissingFiles(ctx context.Context, sweep string, files []SweepFi
 	return missing, nil
 }
 
-// UploadSweepFile sends one of the missing files.
-func (c *Client) UploadSweepFile(ctx context.Context, sweep string, f SweepFile, content io.ReaderAt) error {
+// UploadSweepFile sends one of the missing files. following is as in UploadOptions.
+func (c *Client) UploadSweepFile(ctx context.Context, sweep string, f SweepFile, content io.ReaderAt, following int64) error {
 	return c.do(ctx, &request{
 		method: http.MethodPut, path: APIPrefix + sweepPath(sweep) + "/files/" + url.PathEscape(f.SHA256), repeatable: true,
-		header: http.Header{"Content-Type": {"application/octet-stream"}},
+		header: fileHeader(following),
 		body:   func() io.Reader { return io.NewSectionReader(content, 0, f.Size) }, length: f.Size,
 	})
+}
+
+func fileHeader(following int64) http.Header {
+	return http.Header{"Content-Type": {"application/octet-stream"}, UploadFollowingHeader: {strconv.FormatInt(following, 10)}}
 }
 
 // Sweeps returns a page of the caller's sweeps.

@@ -354,10 +354,12 @@ func (s *sweepFiles) upload(ctx context.Context, c *userapi.Client, name string)
 		return err
 	}
 	defer endBar()
-	var sent atomic.Int64
+	var begun, sent atomic.Int64
 	err = eachFile(ctx, files, parallelUploads, func(ctx context.Context, f *localFile, content io.ReaderAt) error {
 		var ofFile atomic.Int64
 		own := transfer
+		own.Following = bytes - begun.Add(f.Size)
+		own.InParallel = true
 		own.Progress = func(_ string, n, _ int64) { transfer.Progress(name, sent.Add(n-ofFile.Swap(n)), bytes) }
 		if err := c.SendSweepFile(ctx, name, filepath.Base(f.path), f.SweepFile, content, own); err != nil {
 			return fmt.Errorf("send %s: %w", f.path, err)

@@ -287,7 +287,7 @@ func leaveHeadersUnfinished(u *user, s *standalone) {
 func readExpandingResults(u *user) {
 	stack := func(name string, table []byte, format string) (int, string) {
 		file := userapi.SweepFile{SHA256: sha256Of(table), Size: int64(len(table))}
-		err := u.client.UploadSweepFile(u.Context(), name, file, bytes.NewReader(table))
+		err := u.client.UploadSweepFile(u.Context(), name, file, bytes.NewReader(table), 0)
 		if err == nil {
 			_, err = u.client.SubmitSweep(u.Context(), userapi.SubmitSweep{
 				Name: name, Definition: "copy", Files: map[string]userapi.SweepFile{"in": file},

@@ -39,6 +39,9 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 	if err := h.Sweeps.Hold(request.Context(c), p, name, nil); err != nil { // before the file is read
 		return err
 	}
+	if err := h.checkFollowing(c); err != nil {
+		return err
+	}
 	uploads := h.Jobs.Uploads(p)
 	defer uploads.Release()
 	stored, err := readSweepFile(c, uploads)
@@ -50,6 +53,16 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 			"in the URL; did it change during the upload?")
 	}
 	return sendSaved(c, false, h.Sweeps.Hold(request.Context(c), p, name, []content.File{stored}))
+}
+
+// checkFollowing refuses a file if those that the client will send after it would not fit too. Otherwise a sweep could
+// fill the disk with small files, and still never start.
+func (h *Handlers) checkFollowing(c *fiber.Ctx) error {
+	following, err := followingBytes(c)
+	if err != nil || following == 0 || request.HasRoom(c) {
+		return err
+	}
+	return h.Uploads.CheckRoom(request.Context(c), request.Principal(c), request.Length(c), following)
 }
 
 // readSweepFile returns the file of the upload that the query names, or else stores the body.
@@ -67,6 +80,9 @@ func readSweepFile(c *fiber.Ctx, uploads *jobs.Uploads) (content.File, error) {
 
 func (h *Handlers) putSweepFiles(c *fiber.Ctx, p auth.Principal, name string) error {
 	if err := h.Sweeps.Hold(request.Context(c), p, name, nil); err != nil { // before the files are read
+		return err
+	}
+	if err := h.checkFollowing(c); err != nil {
 		return err
 	}
 	uploads := h.Jobs.Uploads(p)

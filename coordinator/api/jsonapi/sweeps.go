@@ -41,9 +41,11 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 		route.New("PUT /sweeps/:name/files/:sha256", "putSweepFile", onSweep(h.putSweepFile),
 			"Upload a file, before the sweep is submitted").
 			With(route.Text("upload", "id of a completed upload that contains the file; the body is then empty")).
+			Header(followingHeader).
 			TakesFiles(route.OneFile).GivesNothing(),
 		route.New("PUT /sweeps/:name/files", "putSweepFiles", onSweep(h.putSweepFiles), "Upload several small files").
 			Note("The body is a tar archive. Its file names must be unique, but are otherwise ignored.").
+			Header(followingHeader).
 			TakesFiles(route.OneFile).GivesNothing(),
 		route.New("DELETE /sweeps/:name/files", "releaseSweepFiles", onSweep(h.releaseSweepFiles),
 			"Delete the files of a sweep that was not submitted").Note("Jobs keep their files.").GivesNothing(),

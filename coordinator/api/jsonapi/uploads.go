@@ -25,8 +25,6 @@ func (h *Handlers) uploadRoutes() []*route.Route {
 	offset := route.Integer(userapi.UploadOffsetHeader, "bytes that have arrived")
 	progress := []route.Parameter{offset, route.Text("Upload-Expires", "when the upload expires, unless it is "+
 		"continued")}
-	following := route.Integer(userapi.UploadFollowingHeader, "size in bytes of the files that you will upload after "+
-		"this one for the same job; disk space is reserved for all of them together")
 	location := route.Text(fiber.HeaderLocation, "URL of the upload")
 	return []*route.Route{
 		route.New("OPTIONS /uploads", "describeUploads", tus(h.describeUploads), "Ask which tus features the "+
@@ -40,7 +38,7 @@ func (h *Handlers) uploadRoutes() []*route.Route {
 				"upload that still exists, the response is that upload; read it to learn its offset.").
 			Header(route.Integer(userapi.UploadLengthHeader, "size of the file in bytes").Required()).
 			Header(route.Text(userapi.UploadMetadataHeader, "filename, filetype and sha256, with their values in Base64")).
-			Header(keyHeader).Header(following).
+			Header(keyHeader).Header(followingHeader).
 			Answer(route.Answer{Status: http.StatusCreated, JSON: userapi.ResumableUpload{}, Headers: []route.Parameter{location}}),
 		route.New("GET /uploads", "listUploads", h.listUploads, "List your uploads that no job uses yet").
 			With(byCursor, byLimit).Gives(userapi.UploadList{}),
@@ -51,7 +49,7 @@ func (h *Handlers) uploadRoutes() []*route.Route {
 			Answer(route.Answer{Status: http.StatusOK, JSON: userapi.ResumableUpload{}, Headers: progress}),
 		route.New("PATCH /uploads/:id", "continueUpload", tus(h.continueUpload), "Send the next bytes of an upload").
 			Note("If the connection breaks, the bytes that have arrived are kept, unless the request has a checksum.").
-			Header(offset.Required()).Header(following).
+			Header(offset.Required()).Header(followingHeader).
 			Header(route.Text("Upload-Checksum", "sha256 or sha1, a space, and that hash of the body in Base64")).
 			TakesFiles(route.PieceOfFile).Answer(route.Answer{Status: http.StatusNoContent, Headers: progress}),
 		route.New("POST /uploads/:id", "overrideUploadMethod", tus(h.overrideUploadMethod),
@@ -92,6 +90,9 @@ func byteCount(c *fiber.Ctx, header string) (int64, error) {
 	}
 	return int64(n), nil
 }
+
+var followingHeader = route.Integer(userapi.UploadFollowingHeader, "size in bytes of the files that you will upload "+
+	"after this one for the same job or sweep; the request is accepted only if they all fit on the disk")
 
 func followingBytes(c *fiber.Ctx) (int64, error) {
 	if c.Get(userapi.UploadFollowingHeader) == "" {

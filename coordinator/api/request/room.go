@@ -35,6 +35,9 @@ func FileBody(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	return Body(c, limit)
 }
 
+// HasRoom reports whether the trial of a request has already reserved the room for its body.
+func HasRoom(c *fiber.Ctx) bool { return c.Context().UserValue(RoomKey{}) != nil }
+
 func reserve(c *fiber.Ctx, limit, bytes int64) error {
 	disk := GetInfo(c).Disk
 	if err := checkHeader(c, limit); err != nil || disk == nil {

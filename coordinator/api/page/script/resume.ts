@@ -204,7 +204,7 @@ class Sender {
     if (isAway) this.awaySince ||= performance.now();
     if (problem.status === 404) return this.beginAgain("the server no longer has the part that was already uploaded");
     if (isAway && performance.now() - this.awaySince > awayTime) {
-      return this.beginAgain("the coordinator that has the uploaded part is not responding");
+      return this.beginAgain("the coordinator that has the uploaded part is full or not responding");
     }
     const mayPass = [0, 408, 409, 423, 429, 502, 503, 504].includes(problem.status);
     if (!mayPass) throw problem;

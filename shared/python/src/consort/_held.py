@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import hashlib
+import itertools
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
@@ -35,7 +36,7 @@ def missing(connection: Connection, holder: str, files: Files) -> Files:
 
 
 def _send_resumably(
-    connection: Connection, holder: str, sha256: str, content: Content, advance: _Advance, following: int = 0
+    connection: Connection, holder: str, sha256: str, content: Content, advance: _Advance, following: int
 ) -> bool:
     name = sha256 if isinstance(content.source, bytes) else content.source.name
     if sent_as := _resume.send(connection, name, _KIND, content, advance, following):
@@ -43,14 +44,21 @@ def _send_resumably(
     return bool(sent_as)
 
 
-def _send_file(connection: Connection, holder: str, sha256: str, content: Content, advance: _Advance) -> None:
+def _headers(following: int) -> dict[str, str]:
+    """The server accepts a file only if the bytes that follow it fit too."""
+    return {"Content-Type": _KIND, "Upload-Following": str(following)}
+
+
+def _send_file(
+    connection: Connection, holder: str, sha256: str, content: Content, advance: _Advance, following: int
+) -> None:
     try:
         target = path("sweeps", holder, "files", sha256)
-        connection.send("PUT", target, read_body, data=content, headers={"Content-Type": _KIND})
+        connection.send("PUT", target, read_body, data=content, headers=_headers(following))
         advance(content.size)
     except (Refused, Unreachable) as error:
         is_too_large = _resume.needs_pieces(error, content.size)
-        if not is_too_large or not _send_resumably(connection, holder, sha256, content, advance):
+        if not is_too_large or not _send_resumably(connection, holder, sha256, content, advance, following):
             raise
 
 
@@ -63,20 +71,22 @@ def _send_large(connection: Connection, holder: str, files: Files, meter: Meter)
             continue
         following -= content.size
         if not _send_resumably(connection, holder, sha256, content, meter.add, following):
-            _send_file(connection, holder, sha256, content, meter.add)
+            _send_file(connection, holder, sha256, content, meter.add, following)
     return small
 
 
 def send_for_sweep(connection: Connection, sweep: str, files: Files) -> None:
-    def put(sha256: str) -> int:
-        _send_file(connection, sweep, sha256, files[sha256], lambda _: None)
+    def put(sha256: str, following: int) -> int:
+        _send_file(connection, sweep, sha256, files[sha256], lambda _: None, following)
         return files[sha256].size
 
     with Meter("upload", sum(map(len, files.values()))) as meter, contextlib.ExitStack() as stack:
         small = _send_large(connection, sweep, files, meter)
         senders = ThreadPoolExecutor(_PARALLEL_UPLOADS)
         stack.callback(senders.shutdown, wait=False, cancel_futures=True)  # Ctrl-C must not wait for all files
-        for size in senders.map(put, small):
+        total = sum(map(len, small.values()))
+        following = [total - begun for begun in itertools.accumulate(map(len, small.values()))]
+        for size in senders.map(put, small, following):
             meter.add(size)
 
 
@@ -101,10 +111,13 @@ def send_folder(connection: Connection, definition: str, folder: Upload, holder:
 
     with Meter(folder.name, size) as meter:
         batch: Files = {}
-        for sha256, content in _send_large(connection, holder, files, meter).items():
+        small = _send_large(connection, holder, files, meter)
+        following = sum(map(len, small.values()))
+        for sha256, content in small.items():
             batch[sha256] = content
+            following -= content.size
             if len(batch) == _BATCH_FILES or sum(map(len, batch.values())) >= _BATCH_BYTES:
-                meter.add(_send_batch(connection, holder, batch))
+                meter.add(_send_batch(connection, holder, batch, following))
                 batch = {}
         meter.add(_send_batch(connection, holder, batch))
     return dataclasses.replace(folder, sent_as=f"folder:{holder}\n{lines}")
@@ -118,10 +131,10 @@ def _check_room(connection: Connection, definition: str, size: int) -> None:
             raise
 
 
-def _send_batch(connection: Connection, holder: str, files: Files) -> int:
+def _send_batch(connection: Connection, holder: str, files: Files, following: int = 0) -> int:
     data = b"".join(piece if isinstance(piece, bytes) else b"".join(piece) for piece in tar(files))
     target = path("sweeps", holder, "files")
-    _resume.send_any_size(connection, "PUT", target, Content(data, len(data)), headers={"Content-Type": _KIND})
+    _resume.send_any_size(connection, "PUT", target, Content(data, len(data)), headers=_headers(following))
     return sum(map(len, files.values()))
 
 

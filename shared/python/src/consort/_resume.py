@@ -240,7 +240,7 @@ class _Sender:
         if error.code == "upload-away":
             self._away_since = self._away_since or now
             if now - self._away_since >= _AWAY_SECONDS:
-                return self._begin_again("the coordinator that holds the first part is unreachable")
+                return self._begin_again("the coordinator that holds the first part is unreachable or full")
         if isinstance(error, Refused):
             if error.status == 404 and self._id:
                 return self._begin_again("the server no longer has the first part")

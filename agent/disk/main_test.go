@@ -1,0 +1,9 @@
+package disk
+
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestMain(m *testing.M) { testenv.Main(m).Run() }

@@ -1,0 +1,11 @@
+//go:build linux
+
+package loopback
+
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestMain(m *testing.M) { testenv.Main(m).Run() }

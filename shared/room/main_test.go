@@ -1,0 +1,9 @@
+package room_test
+
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
+
+func TestMain(m *testing.M) { testenv.Main(m).Run() }
