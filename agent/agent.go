@@ -57,6 +57,7 @@ import (
 	"consort/agent/stay"
 	"consort/agent/transfer"
 	"consort/shared/atomicfile"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -204,6 +205,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	answered := a.warnIfSilent()
 	rt.WorkFolder, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All())
 	rt.Disk = rt.Cache.DiskOf(rt.WorkFolder)
+	rt.Disk.UsualScratch = int64(definition.DefaultSize)
 	a.work.ask(&rt.Services)
 	answered()
 	if err != nil {

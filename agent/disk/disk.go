@@ -26,6 +26,9 @@ func Reserve(minFree int64) room.Limit { return room.Limit{Fraction: 0.1, Bytes:
 
 // Disk is a file system. Its methods can be called concurrently.
 type Disk struct {
+	// UsualScratch is the scratch space of a job that reserves none; see forUsualJobs. It is set before the first use.
+	UsualScratch int64
+
 	account *room.Account
 	reserve room.Limit
 	cache   Cache // nil: there is none on this disk
@@ -191,12 +194,17 @@ func (d *Disk) Offer(now room.Disk) siteapi.DiskOffer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	spare = max(spare, min(spare+d.count.twice, d.count.available)) // who waits keeps the count recent
+	left, someWait := spare, false
 	for h := range d.holds {
-		if h.state == waiting {
-			// Further jobs that must wait would take the places of those that fit. The coordinators round sizes down.
-			return siteapi.DiskOffer{Bytes: capacity, Room: siteapi.RoundDisk(max(0, spare) / 4 * 3)}
-		}
 		free += max(h.inputs, h.used)
+		someWait = someWait || h.state == waiting
+		if h.state == waiting && h.wanted <= spare { // so the waiting ends, and then a larger job can come
+			left -= h.wanted
+		}
+	}
+	if someWait {
+		// Further jobs that must wait would take the places of those that fit. The coordinators round sizes down.
+		return siteapi.DiskOffer{Bytes: capacity, Room: siteapi.RoundDisk(max(0, left) / 4 * 3)}
 	}
 	return siteapi.DiskOffer{Bytes: capacity, Room: siteapi.RoundDisk(min(max(0, free), capacity))}
 }

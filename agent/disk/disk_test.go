@@ -224,3 +224,40 @@ func TestOffer(t *testing.T) {
 		}
 	})
 }
+
+func TestInputsLeaveTheDefaultScratchSpace(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.UsualScratch = 300
+		first := s.ask(0, 0).wantRoom("a job with the default scratch space")
+		reader := s.ask(701, 0).wantWait("a job whose inputs would take that space")
+		others := []*job{s.ask(0, 0).wantRoom("a second such job"), s.ask(0, 0).wantRoom("a third")}
+		first.leave()
+		reader.wantRoom("the job with large inputs, after those before it have left").leave()
+
+		s.ask(501, 0).wantWait("a job that needs more than half of the room beside two such jobs").abort()
+		pass()
+		half := s.ask(500, 0).wantRoom("a job that needs half of it")
+		if half.Grow(501) == nil {
+			t.Error("a download has grown into the scratch space of others, want a shortage")
+		}
+		others[0].leave()
+		if err := half.Grow(700); err != nil {
+			t.Errorf("a download beside one such job: %v, want room", err)
+		}
+	})
+}
+
+// TestOfferLetsTheWaitingEnd has a row of a sweep that is about to get its room. If the next row could come, some row
+// would always wait, and a larger job would never be sent.
+func TestOfferLetsTheWaitingEnd(t *testing.T) {
+	withSite(t, func(s *site) {
+		running := s.ask(0, 900).wantRoom("the first job")
+		row := s.ask(0, 600).wantWait("a row")
+		running.Remove()
+		if offer := s.Offer(room.Disk{Free: 1100, Size: 1100}); offer.Room >= 600 {
+			t.Errorf("the offer has room for %d bytes, want less than a second row needs", offer.Room)
+		}
+		pass()
+		row.wantRoom("the row")
+	})
+}

@@ -88,7 +88,7 @@ func (h *Hold) Await(ctx context.Context, inputs, scratch, beside int64, lacks f
 	for hoped := begun; ; {
 		lack := h.checkTurn(wanted, begun)
 		if lack == nil {
-			if lack = h.reserve(inputs); lack == nil {
+			if lack = h.reserve(inputs, begun); lack == nil {
 				return nil
 			}
 		}
@@ -181,19 +181,22 @@ func (d *Disk) willFit(bytes int64) bool {
 // Grow reserves the room for inputs that have turned out to be larger, and ends a pause. It does not wait, because two
 // attempts could wait for each other: it fails with a *room.Shortage, and the attempt must begin again.
 func (h *Hold) Grow(inputs int64) error {
-	if lack := h.reserve(inputs); lack != nil {
+	if lack := h.reserve(inputs, time.Now()); lack != nil {
 		return lack
 	}
 	return nil
 }
 
-func (h *Hold) reserve(inputs int64) *room.Shortage {
+func (h *Hold) reserve(inputs int64, asked time.Time) *room.Shortage {
 	h.disk.mu.Lock()
 	inputs = max(inputs, h.inputs)
 	more := h.needs(inputs) - h.claimed()
 	h.disk.mu.Unlock()
 
 	if more > 0 {
+		if lack := h.checkUsualJobs(more, asked); lack != nil {
+			return lack
+		}
 		release, err := h.disk.Claim(more)
 		if lack, isShort := errors.AsType[*room.Shortage](err); isShort {
 			return lack

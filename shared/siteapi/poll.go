@@ -139,7 +139,7 @@ func RoundDisk(bytes int64) int64 {
 }
 
 // ReservedScratch returns how much a site reserves for a job with this scratch space on each node. For the default, that
-// is nothing: most codes that do not name their need use almost none, and the agent's reserve is there for them.
+// is nothing: most codes that do not name their need use almost none. Other jobs still leave their space free.
 func ReservedScratch(perNode int64, nodes int) int64 {
 	if perNode == definition.DefaultSize {
 		return 0

@@ -202,6 +202,24 @@ func TestUploadsThatDoNotFit(t *testing.T) {
 			t.Errorf("an upload of %d bytes: status, header and bytes sent are %q, want %q", size, got, want)
 		}
 	}
+	folder := t.TempDir()
+	for i := range 14 {
+		path := filepath.Join(folder, fmt.Sprint(i))
+		writeFile(t, path, fmt.Sprint(i))
+		if err := os.Truncate(path, 10_000_000); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, args := range [][]string{
+		{"sweep", "submit", "zeros", "--name", "big", "-p", "bytes=1", "--each", "a=@" + folder + "/*"},
+		{"job", "submit", "zeros", "-p", "bytes=1", "-f", "a=@" + folder},
+	} {
+		cmd := exec.CommandContext(t.Context(), programs(t).Consort, args...)
+		cmd.Env = []string{"HOME=" + w.dir, "CONSORT_SERVER=" + w.url, "CONSORT_TOKEN=" + w.token}
+		if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "can hold only 134 MB") {
+			t.Errorf("%s with 140 MB in small files: %v, %s; want a refusal", args[0], err, out)
+		}
+	}
 	w.wantOthersUnharmed(spareRoom)
 
 	answers := make([]string, 4)
