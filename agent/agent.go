@@ -204,6 +204,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	answered := a.warnIfSilent()
 	rt.WorkFolder, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All())
 	rt.Disk = rt.Cache.DiskOf(rt.WorkFolder)
+	rt.Disk.Watch(rt.WorkFolder, state("disk-full"))
 	a.work.ask(&rt.Services)
 	answered()
 	if err != nil {

@@ -51,7 +51,6 @@ func (rt *Runtime) makeRoomAfter(err error) {
 	if !job.IsDiskFull(err) || job.IsShortage(err) {
 		return
 	}
-	rt.Disk.Look() // the jobs that fail now are judged when there is room again
 	rt.ClearCacheAfter(err)
 	rt.Ballast.Drop()
 }

@@ -33,6 +33,9 @@ func (d *Disk) spend(bytes int64) {
 	d.spent += bytes
 }
 
+// refresh measures the disk anew.
+func (d *Disk) refresh() { _ = d.account.Check(0, d.reserve) }
+
 // countFiles finds out what the attempts have written, unless the last count is recent.
 func (d *Disk) countFiles() {
 	d.counting.Lock()
@@ -46,12 +49,12 @@ func (d *Disk) countFiles() {
 	all, spent := slices.Collect(maps.Keys(d.holds)), d.spent
 	d.mu.Unlock()
 
-	d.Look()
+	d.refresh()
 	shown, twice := d.shown(), int64(0)
 	for _, h := range all {
 		if written := h.countFiles(); written > 0 {
 			twice += written
-			d.Look()
+			d.refresh()
 			shown = min(shown, d.shown())
 		}
 	}
@@ -77,4 +80,30 @@ func (h *Hold) countFiles() int64 {
 		used -= h.inputs
 	}
 	return max(0, min(used, h.claimed()))
+}
+
+// countPeaks counts the files of the prepared attempts while the disk is full, because a code may remove them before it
+// ends.
+func (d *Disk) countPeaks() {
+	d.mu.Lock()
+	all := slices.Collect(maps.Keys(d.holds))
+	all = slices.DeleteFunc(all, func(h *Hold) bool { return !h.isPlaced })
+	d.mu.Unlock()
+
+	for _, h := range all {
+		h.Peak()
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.full.isCounting = false
+}
+
+// Peak counts the attempt's files, and returns the most bytes that they have taken: now, or when the disk was full.
+func (h *Hold) Peak() int64 {
+	used := h.size()
+	h.disk.mu.Lock()
+	defer h.disk.mu.Unlock()
+	h.peak = max(h.peak, used)
+	return h.peak
 }

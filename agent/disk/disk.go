@@ -7,7 +7,6 @@ import (
 	"errors"
 	"math"
 	"sync"
-	"time"
 
 	"consort/shared/room"
 	"consort/shared/siteapi"
@@ -32,11 +31,11 @@ type Disk struct {
 
 	counting sync.Mutex
 
-	mu     sync.Mutex // never held while the file system is asked, because a file server can hang
-	holds  map[*Hold]struct{}
-	fullAt time.Time
-	count  count
-	spent  int64 // all that was ever reserved
+	mu    sync.Mutex // never held while the file system is asked, because a file server can hang
+	holds map[*Hold]struct{}
+	full  fullness
+	count count
+	spent int64 // all that was ever reserved
 }
 
 // New returns the disk that measure describes. The cache may be nil.

@@ -34,6 +34,7 @@ type Hold struct {
 	inputs, scratch int64
 	isPlaced        bool  // all inputs are on the disk
 	used            int64 // by its files, at the last count
+	peak            int64 // see Peak
 }
 
 // Add returns the hold of an attempt. size returns how many bytes its files take; it is called only when room is short.

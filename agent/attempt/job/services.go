@@ -146,5 +146,6 @@ func (s *Services) ClearCacheAfter(err error) bool {
 	if !IsDiskFull(err) || IsShortage(err) {
 		return false
 	}
+	s.Disk.Met(err) // the jobs that run now are judged when there is room again
 	return (s.Cache.IsOwnError(err) || s.Cache.Disk() == s.Disk) && s.Cache.Clear(errors.Is(err, unix.EDQUOT))
 }

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -12,28 +13,24 @@ import (
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/lazyregexp"
+	"consort/shared/siteapi"
 )
 
-var (
-	saysDiskFull  = lazyregexp.New(`(?i)no space left on device`)
-	saysQuotaFull = lazyregexp.New(`(?i)disk quota exceeded`)
-)
+var saysDiskFull = lazyregexp.New(`(?i)no space left on device`)
 
-const (
-	// lastMoments is how long before the end of a job a full disk counts as the cause of its failure.
-	lastMoments = time.Minute
-	// ownFiles is the room of the agent's own files in an attempt's directory, which are no scratch space of the job.
-	ownFiles = 256 << 10
-)
+// ownFiles is the room of the agent's own files in an attempt's directory, which are no scratch space of the job.
+const ownFiles = 256 << 10
 
-// blameDisk replaces the failure of a job whose disk or quota was full. That is the site's fault, unless the job has
-// used more than its scratch space.
+// blameDisk replaces the result of a job whose disk or quota was full while it ran. That is the site's fault, unless the
+// job has used more than its scratch space. A success or a checkpoint is not believed, because many codes ignore a failed
+// write, and a file that could not be created leaves no trace.
 func (s *Steps) blameDisk(e *workspace.Ended, result error) error {
 	failure, hasFailed := errors.AsType[*job.Failure](result)
-	if !hasFailed || failure.Class == definition.ClassStopped {
+	isGood := result == nil || hasFailed && failure.HasCheckpoint
+	if !isGood && (!hasFailed || failure.Class == definition.ClassStopped) {
 		return result
 	}
-	cause := s.findFullDisk(e, failure)
+	cause := s.findFullDisk(e, isGood)
 	if cause == nil {
 		return result
 	}
@@ -46,15 +43,23 @@ func (s *Steps) blameDisk(e *workspace.Ended, result error) error {
 			"the job now")
 	}
 
+	const doubt = "its results may be incomplete, although the code reported no error"
+	isInPlace := e.Start != nil // what such a job has written is not known, and it is never repeated
 	hasEndedByItself := e.End.Cause == batch.Exited || e.End.Cause == batch.Unknown
-	if !hasEndedByItself || failure.Class == definition.ClassPreempted || e.Start != nil {
-		s.Notes.Add("%s while the job ran", what) // what a job in place has written is not known, and it is never repeated
+	switch {
+	case isGood && isInPlace:
+		s.Notes.AddAs(siteapi.NoteDoubt, "%s while the job ran, so %s", what, doubt)
 		return result
+	case !isGood && (isInPlace || !hasEndedByItself || failure.Class == definition.ClassPreempted):
+		s.Notes.Add("%s while the job ran", what)
+		return result
+	case isGood:
+		failure = job.Failf(definition.ClassDefinition, doubt)
 	}
 
-	blamed := job.Failf(definition.ClassSiteTransient, "%s when the job failed: %s", what, failure.Message)
+	blamed := job.Failf(definition.ClassSiteTransient, "%s while the job ran: %s", what, failure.Message)
 	scratch := s.Lease.Resources.ScratchBytes * int64(max(1, s.Lease.Resources.Nodes))
-	if written := s.Dir.Size() - s.InputBytes(e.PlacedBytes); written > scratch+ownFiles {
+	if written := s.Room.Peak() - s.InputBytes(e.PlacedBytes); written > scratch+ownFiles {
 		blamed = job.Failf(definition.ClassDefinition, "%s, and the job had written %s, more than its scratch space of %s: %s",
 			what, config.Size(written).Text(), config.Size(scratch).Text(), failure.Message)
 		if failure.Class == definition.ClassUser {
@@ -65,21 +70,22 @@ func (s *Steps) blameDisk(e *workspace.Ended, result error) error {
 	return blamed
 }
 
-// findFullDisk returns ENOSPC or EDQUOT if the job has met that error, or nil. The code's words about a full disk are not
-// enough, because they can mean another one, such as /tmp of the compute node.
-func (s *Steps) findFullDisk(e *workspace.Ended, failure *job.Failure) error {
-	said := append(s.Dir.EndOfErrors(), failure.Message...)
-	writeErr := s.Dir.Write(s.Dir.OwnFile("room"), make([]byte, 64<<10))
-	if saysQuotaFull.Match(said) || errors.Is(writeErr, unix.EDQUOT) {
-		return unix.EDQUOT
+// findFullDisk returns ENOSPC or EDQUOT if the job may have met that error, or nil. The code's words are not enough,
+// because they can mean another disk, such as /tmp of the compute node or the home directory.
+func (s *Steps) findFullDisk(e *workspace.Ended, isGood bool) error {
+	s.Disk.Look()
+	from := e.Facts.Staged
+	if e.Facts.Started.After(from) {
+		from = e.Facts.Started
 	}
+	to := cmp.Or(e.Facts.Ended, time.Now()).Add(time.Second) // a batch system rounds down
+	cause := s.Disk.WasFull(from, to)
 
-	since, isSaid := e.Facts.Staged, saysDiskFull.Match(said)
-	if last := e.Facts.Ended.Add(-lastMoments); last.After(since) && !isSaid {
-		since = last
-	}
-	if job.IsDiskFull(writeErr) || s.Disk.WasFull(since) || isSaid && s.Cache.Disk() == s.Disk && s.Cache.IsTight() {
+	switch {
+	case isGood && errors.Is(cause, unix.EDQUOT) && batch.DoubtOfFiles(s.Dir.Meta()) != "":
+		return nil // the wrapper has asked the file server about the job's files, and the job has a note for the rest
+	case !isGood && cause == nil && saysDiskFull.Match(s.Dir.EndOfErrors()) && s.Cache.Disk() == s.Disk && s.Cache.IsTight():
 		return unix.ENOSPC
 	}
-	return nil
+	return cause
 }
