@@ -357,7 +357,7 @@ func TestJobFailsOnFullDisk(t *testing.T) {
 		"above its scratch space": {fill, 2 * mib, "definition", "more than its scratch space of 2 MiB"},
 		"with the default":        {fill, definition.DefaultSize, "site-transient", "the disk of site testsite was full"},
 		"by somebody else":        {"cat /dev/zero >../../../other 2>/dev/null; exit 1", 2 * mib, "site-transient", "was full"},
-		"by its words alone":      {"echo 'Disk quota exceeded' >&2; exit 1", 2 * mib, "definition", "exit code 1"},
+		"by its words alone":      {"echo 'Disk quota exceeded' >&2; exit 1", 2 * mib, "definition", "Disk quota exceeded"},
 		"and reports success":     {"cat /dev/zero >../../../other 2>/dev/null; truncate -s -48K ../../../other", 2 * mib, "site-transient", "may be incomplete"},
 		"not at all":              {"exit 1", 2 * mib, "definition", "exit code 1"},
 	} {

@@ -271,22 +271,30 @@ func (w *slurmWorld) testFullDisk(t *testing.T) {
 	t.Cleanup(func() { _ = syscall.Unmount(s.work, syscall.MNT_DETACH) })
 	s.start("")
 
-	// The second job may start in the little room that the first one frees, so its code writes only afterwards.
 	ends, starts := s.run(t, agenttest.Hello+awaitGo, nil), s.run(t, awaitGo+agenttest.Hello, nil)
 	ends.startNow()
 	ends.waitStarted()
 	starts.waitReason("BeginTime")
 
 	filler := filepath.Join(s.work, "filler")
-	if err := os.WriteFile(filler, make([]byte, 8<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("the disk is not full: %v", err)
+	fill := func() {
+		if err := os.WriteFile(filler, make([]byte, 8<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("the disk is not full: %v", err)
+		}
 	}
+	fill()
+	ends.release() // it has kept room for its report
+	if j := ends.wait("the end", func(j agenttest.Job) bool { return j.EndReported }); j.Class != "site-transient" ||
+		!strings.Contains(j.Message, "was full while the job ran") {
+		t.Errorf("got %s: %q, want the full disk as a fault of the site", j.Class, j.Message)
+	}
+	ends.site.WaitForgotten(ends.ref)
+
+	fill() // the room that the first job has freed
 	prepares := s.run(t, agenttest.Hello, nil)
 	starts.startNow()
 	starts.waitReason("waits for free space")
 	prepares.waitReason("the site's disk or quota is full")
-	ends.release() // it has kept room for its report
-	ends.check("COMPLETED", "", 1)
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func (s *Steps) blameDisk(e *workspace.Ended, result error) error {
 	if !isGood && (!hasFailed || failure.Class == definition.ClassStopped) {
 		return result
 	}
-	cause := s.findFullDisk(e, isGood)
+	cause := s.findFullDisk(e, failure, isGood)
 	if cause == nil {
 		return result
 	}
@@ -72,7 +72,7 @@ func (s *Steps) blameDisk(e *workspace.Ended, result error) error {
 
 // findFullDisk returns ENOSPC or EDQUOT if the job may have met that error, or nil. The code's words are not enough,
 // because they can mean another disk, such as /tmp of the compute node or the home directory.
-func (s *Steps) findFullDisk(e *workspace.Ended, isGood bool) error {
+func (s *Steps) findFullDisk(e *workspace.Ended, failure *job.Failure, isGood bool) error {
 	s.Disk.Look()
 	from := e.Facts.Staged
 	if e.Facts.Started.After(from) {
@@ -84,8 +84,12 @@ func (s *Steps) findFullDisk(e *workspace.Ended, isGood bool) error {
 	switch {
 	case isGood && errors.Is(cause, unix.EDQUOT) && batch.DoubtOfFiles(s.Dir.Meta()) != "":
 		return nil // the wrapper has asked the file server about the job's files, and the job has a note for the rest
-	case !isGood && cause == nil && saysDiskFull.Match(s.Dir.EndOfErrors()) && s.Cache.Disk() == s.Disk && s.Cache.IsTight():
+	case isGood || cause != nil:
+		return cause
+	}
+	isSaid := saysDiskFull.Match(append(s.Dir.EndOfErrors(), failure.Message...))
+	if isSaid && s.Cache.Disk() == s.Disk && s.Cache.IsTight() {
 		return unix.ENOSPC
 	}
-	return cause
+	return nil
 }
