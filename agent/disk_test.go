@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -289,6 +290,89 @@ func TestInputThatCannotFitIsRefused(t *testing.T) {
 		t.Errorf("the refused uploads were asked for %d times, want never", got)
 	}
 	s.await(s.queue(2, mib, "true", 0), s.queueArchive(15))
+}
+
+// TestCheckpointIsPartOfTheScratchSpace has a checkpoint for whose second copy the disk has no room.
+func TestCheckpointIsPartOfTheScratchSpace(t *testing.T) {
+	s := newSmallSite(t)
+	s.start()
+	code := agenttest.Code("test $(wc -c <state) = 12582912 || exit 1; " + agenttest.Hello)
+	code["definition.toml"] = strings.Replace(code["definition.toml"], "format = 1", "format = 2", 1)
+	code["definition.toml"] += "\n[checkpoint]\nfiles = [\"state\"]\nsignal = \"USR1\"\nnotice = \"10s\"\nexit = 85\n"
+	lease := s.c.Lease(code)
+	lease.Resources.ScratchBytes = 15 * mib
+	state := siteapi.File{Path: "state", SHA256: s.c.Content(make([]byte, 12*mib)), Size: 12 * mib}
+	lease.Checkpoint = []siteapi.SavedFile{{File: state}}
+	s.await(s.c.Queue(lease))
+}
+
+func TestCachedCopyGivesWayToTheScratchSpace(t *testing.T) {
+	s := newSmallSite(t)
+	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/announced" {
+			w.Header().Set("Content-Length", strconv.Itoa(6*mib))
+		}
+		w.Write(bytes.Repeat([]byte(r.URL.Path[1:2]), 6*mib))
+	})
+	s.start()
+	for _, path := range []string{"/announced", "/chunked"} {
+		lease := s.leaseOfURL(url + path)
+		lease.Resources.ScratchBytes = 10 * mib
+		s.await(s.c.Queue(lease))
+		if s.cached() >= 6*mib {
+			t.Errorf("%s: the cache has %d bytes, want that they were freed for the scratch space", path, s.cached())
+		}
+	}
+}
+
+// TestDownloadIsRefusedAtItsHeader has a file that fits once, but not twice. Its server never sends a byte of it.
+func TestDownloadIsRefusedAtItsHeader(t *testing.T) {
+	s := newSmallSite(t)
+	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", strconv.Itoa(10*mib))
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	})
+	s.start()
+	if j := s.c.WaitPhase(s.queueURL(url+"/x"), "ERROR"); j.Class != "site-config" {
+		t.Errorf("got %s: %s; want site-config", j.Class, j.Message)
+	}
+}
+
+// TestDownloadsTakeTurns has downloads of unknown size that fill the disk together. Each fits alone, except the last.
+func TestDownloadsTakeTurns(t *testing.T) {
+	s := newSmallSite(t)
+	sizes := []int{8 * mib, 8 * mib, 8 * mib, 25 * mib}
+	requests := make([]atomic.Int32, len(sizes))
+	var begun sync.WaitGroup
+	begun.Add(len(sizes))
+	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, r *http.Request) {
+		i, _ := strconv.Atoi(r.URL.Path[1:])
+		data := bytes.Repeat([]byte{byte(i)}, sizes[i])
+		w.Write(data[:4*mib])
+		if requests[i].Add(1) == 1 {
+			begun.Done()
+			begun.Wait()
+		}
+		w.Write(data[4*mib:])
+	})
+	s.start()
+	var refs []siteapi.AttemptRef
+	for i := range sizes {
+		refs = append(refs, s.queueURL(fmt.Sprint(url, "/", i)))
+	}
+
+	for i, ref := range refs {
+		j := s.c.Wait(ref, "its end", func(j agenttest.Job) bool {
+			return j.EndReported || j.Phase == "COMPLETED" || strings.Contains(j.Facts.Reason, "is full")
+		})
+		if fits := sizes[i] < 9*mib; fits && j.Phase != "COMPLETED" || !fits && j.Class != "site-config" {
+			t.Errorf("job %d is %s (%s%s), want that only the last is refused", i, j.Phase, j.Facts.Reason, j.Message)
+		}
+		if got := requests[i].Load(); got > 4 {
+			t.Errorf("file %d was asked for %d times, want at most 4", i, got)
+		}
+	}
 }
 
 // queueArchive queues a job with a small archive that has so many files of 1 MiB.

@@ -77,9 +77,28 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (prepared steps.Prepared, e
 	if err := wake.Await(ctx, a.confirmed); err != nil {
 		return prepared, err
 	}
-	defer a.reportReason(ctx, "the site's disk or quota is full")()
-	err = a.steps.Inputs.RetryWhileFull(ctx, err, prepare)
+	reason := a.reasonAfter(err)
+	stopReport = a.reportReason(ctx, reason)
+	defer func() { stopReport() }()
+	err = a.steps.Inputs.RetryWhileFull(ctx, err, func() error {
+		err := prepare()
+		if job.IsDiskFull(err) && a.reasonAfter(err) != reason {
+			stopReport()
+			reason = a.reasonAfter(err)
+			stopReport = a.reportReason(ctx, reason)
+		}
+		return err
+	})
 	return prepared, err
+}
+
+// reasonAfter returns the reason of a job whose preparation is repeated for lack of room. A wait for a reservation
+// reports its sizes itself.
+func (a *Attempt) reasonAfter(err error) string {
+	if job.IsShortage(err) {
+		return a.rt.Site + ": " + doingStaging
+	}
+	return "the site's disk or quota is full"
 }
 
 // awaitTurn is Launch.AwaitTurn. The job lends its scratch space meanwhile, because the earlier jobs may need that room.

@@ -236,6 +236,7 @@ func (c *Cache) store(path, sha string, size int64) error {
 }
 
 // Add stores what write writes, and returns its SHA-256 and size. It fails with the error of write or of the disk.
+// After an error of write, the size is how far it has got.
 func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err error) {
 	f, err := os.CreateTemp(c.partDir(), unnamedPrefix)
 	if err != nil {
@@ -247,7 +248,7 @@ func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err 
 	w := c.newGrowing(f)
 	defer w.room.Close()
 	if err := write(w); err != nil {
-		return "", 0, err
+		return "", w.n, err
 	}
 	if err := f.Close(); err != nil { // NFS reports a full quota only now
 		return "", 0, err

@@ -14,8 +14,12 @@ type Claim struct{ isHeld atomic.Bool }
 // Preparing notes that the job is about to copy its files.
 func (c *Claim) Preparing() { c.isHeld.Store(true) }
 
-// Release notes that the job has its own copies, or must begin again.
-func (c *Claim) Release() { c.isHeld.Store(false) }
+// Release notes that the job has its own copies, or must begin again. The claim may be nil.
+func (c *Claim) Release() {
+	if c != nil {
+		c.isHeld.Store(false)
+	}
+}
 
 func (c *Claim) isPreparing() bool { return c != nil && c.isHeld.Load() }
 

@@ -63,6 +63,10 @@ type Rules struct {
 	Owner      string              // of the job; see isPersonal
 	AfterLogin bool                // a DataLink answer that was fetched with a credential names the file
 	Via        string              // URL of the DataLink answer that names this file and no other; may be empty
+
+	// Reserve is told the size of a large file before its first byte, if the server names it. Its error ends the download
+	// with ErrDisk. It may be nil.
+	Reserve func(size int64) error
 }
 
 // receiver handles a response. It must read body instead of the response's own.

@@ -46,6 +46,8 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 	if !rules.isPersonal(address) {
 		rules.Owner = ""
 	}
+	reserve := rules.Reserve
+	rules.Reserve = nil // functions cannot be compared
 	called, key := time.Now(), rules.cacheKey(address)
 	l, unlock, err := c.locks.lock(ctx, key)
 	if err != nil {
@@ -57,7 +59,7 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 	}
 
 	o := &outcome{begun: time.Now(), address: address, rules: rules}
-	r := &remoteFile{cache: c, downloader: d, address: address, key: key, rules: rules}
+	r := &remoteFile{cache: c, downloader: d, address: address, key: key, rules: rules, reserve: reserve}
 	if o.err = r.fetch(ctx); o.err == nil {
 		o.file, o.err = r.result(ctx)
 	} else if r.part != nil {
@@ -66,7 +68,7 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 			o.file.Size = max(r.part.n, r.note.Version.Size)
 		}
 	}
-	if ctx.Err() == nil && !r.note.Version.Private {
+	if ctx.Err() == nil && !r.note.Version.Private && !errors.Is(o.err, ErrDisk) { // another caller may have room
 		l.last = o
 	}
 	return o.file, o.err
@@ -96,6 +98,7 @@ type remoteFile struct {
 	downloader   *Downloader
 	address, key string
 	rules        Rules
+	reserve      func(size int64) error // see Rules
 
 	note   remoteNote
 	part   *verifier
@@ -256,7 +259,7 @@ func (r *remoteFile) receive(resp *http.Response, body io.Reader) error {
 // store adds the rest of the file to the partial file.
 func (r *remoteFile) store(body io.Reader) error {
 	if size := r.note.Version.Size; size > smallFile {
-		if err := r.part.expect(size); err != nil {
+		if err := r.expect(size); err != nil {
 			return diskError(err)
 		}
 	}
@@ -274,6 +277,16 @@ func (r *remoteFile) store(body io.Reader) error {
 			return r.complete()
 		}
 	}
+}
+
+// expect reserves the room of the caller's copy, and of the rest of the partial file.
+func (r *remoteFile) expect(size int64) error {
+	if r.reserve != nil {
+		if err := r.reserve(size); err != nil {
+			return err
+		}
+	}
+	return r.part.expect(size)
 }
 
 // complete verifies the partial file, and stores it by its SHA-256.
@@ -323,7 +336,7 @@ func (r *remoteFile) result(ctx context.Context) (Download, error) {
 	d := Download{SHA256: r.note.SHA256, Size: r.note.Bytes, Scheme: r.scheme, Target: r.target, Name: r.note.Name}
 	if len(r.note.Encodings) > 0 {
 		if err := r.storePlain(ctx); err != nil {
-			return Download{}, fmt.Errorf("fetch %s: %w", prov.PublicURL(r.address), err)
+			return Download{Size: r.note.PlainBytes}, fmt.Errorf("fetch %s: %w", prov.PublicURL(r.address), err)
 		}
 		d.SHA256, d.Size = r.note.PlainSHA256, r.note.PlainBytes
 	}

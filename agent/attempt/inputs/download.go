@@ -1,6 +1,7 @@
 package inputs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ type fetcher struct {
 	logins    redact.Secrets   // what the name of a file must lack. Keys stay: key=m31.fits may be that name
 	isSeveral bool             // a DataLink answer names more than one file
 	files     []filelist.Entry // of these, the ones that are placed
+	counted   need             // for the present file, so far
 }
 
 // source is one URL on the way from an input to its files.
@@ -94,10 +96,11 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 	if got.Size == 0 {
 		f.Notes.AddAs(siteapi.NoteInput, "input %s is an empty file: %.300s returned no data", f.in.Name, f.shown(s.address))
 	}
-	f.Cache.Claim(&f.claim, got.SHA256)
-	if err := f.grow(f.needOf(got.Size)); err != nil {
+	f.Cache.Claim(f.claim, got.SHA256)
+	if err := f.growTo(got.Size); err != nil {
 		return job.PreparationFailure(err)
 	}
+	f.counted = need{}
 
 	in := f.in
 	if in.transfer.Protocol = got.Scheme; f.isSeveral {
@@ -112,12 +115,29 @@ func (f *fetcher) place(ctx context.Context, s source, got fetched) (err error) 
 	return f.placeCached(ctx, in)
 }
 
-// needOf returns the room of a download. What an archive contains is reserved when it is unpacked.
-func (f *fetcher) needOf(size int64) need {
-	if f.in.def.Unpack {
-		return need{cached: size}
+// count notes the size of the present file, and returns how much more it needs than was known. What an archive contains
+// is reserved when it is unpacked.
+func (f *fetcher) count(size int64) (more need) {
+	before := f.counted
+	f.counted.cached = size
+	if !f.in.def.Unpack {
+		f.counted.placed = room.OnDisk(size)
 	}
-	return need{placed: room.OnDisk(size), cached: size}
+	return need{f.counted.placed - before.placed, f.counted.cached - before.cached}
+}
+
+// growTo reserves the room of the job's copy of the present file.
+func (f *fetcher) growTo(size int64) error { return f.grow(f.count(size)) }
+
+// learnFromBreak tells the next try about a download that has broken off, and has at least this size.
+func (f *fetcher) learnFromBreak(size int64, took time.Duration) {
+	if size <= f.counted.cached { // its server has named the size
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.learn(f.count(size))
+	f.guess = guess{f.guess.bytes + size, max(f.guess.patience, min(took, time.Minute), time.Second/4)}
 }
 
 // shown returns a URL for the readers of the job.
@@ -132,8 +152,11 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 	limits.Credential, limits.Owner, limits.AfterLogin, limits.Via = s.credential, f.Lease.Owner, s.afterLogin, s.via
 	most := limits.MaxBytes
 	limits.MaxBytes = min(max(most, roomForLinks), f.in.permission.MaxInput)
+	limits.Reserve = f.growTo
 	var linksErr error
+	var begun time.Time
 	try := func() (reached int64, err error) {
+		begun = time.Now()
 		if got.Download, err = f.Cache.Download(ctx, f.Downloader, s.address, limits.Rules); err == nil {
 			if got.links, linksErr = f.linksOf(ctx, s.address, got.Download); errors.Is(linksErr, errTransientFault) {
 				err = linksErr
@@ -156,13 +179,13 @@ func (f *fetcher) get(ctx context.Context, s source) (got fetched, err error) {
 		err = fmt.Errorf("fetch %s: %w: the limit is %d bytes", f.shown(s.address), staging.ErrTooLarge, most)
 	}
 	got.Name = f.logins.Remove(got.Name)
+	if job.IsDiskFull(cmp.Or(context.Cause(ctx), err)) { // the cause may be another input
+		f.learnFromBreak(got.Size, time.Since(begun))
+	}
 	switch {
 	case ctx.Err() != nil:
 		return got, context.Cause(ctx)
 	case errors.Is(err, staging.ErrDisk), errors.Is(err, staging.ErrNotCached):
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.learn(f.needOf(got.Size))
 		return got, job.PreparationFailure(err)
 	case err != nil:
 		failure := job.FailInputf(downloadClass(err, limits), "input %s: %v", f.in.Name, err)

@@ -181,7 +181,7 @@ func (c *folderCopy) fetchSmallMembers(ctx context.Context) error {
 		if sum == ids.EmptySHA256 || c.Stays.Has(sum) {
 			continue
 		}
-		c.Cache.Claim(&c.claim, sum)
+		c.Cache.Claim(c.claim, sum)
 		size, found := c.Cache.Find(sum)
 		m.isCached = found && size == m.size
 		if found {
@@ -286,13 +286,13 @@ func (c *folderCopy) fill(ctx context.Context, dst *os.File, m *member) error {
 // fetch is fill for a content that the cache lacks, or in which it has found damage.
 func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 	if m.size == 0 || !c.room.Take(m.size) {
-		return c.fetchPastCache(ctx, dst, m.sum, m.size)
+		return FetchPastCache(ctx, c.Job, dst, m.sum, m.size)
 	}
 
 	err := c.Fetch(ctx, m.sum, m.size)
 	if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk || job.IsDiskFull(err) {
 		c.bypassCache(err)
-		return c.fetchPastCache(ctx, dst, m.sum, m.size)
+		return FetchPastCache(ctx, c.Job, dst, m.sum, m.size)
 	}
 	if err != nil {
 		return err
@@ -300,13 +300,13 @@ func (c *folderCopy) fetch(ctx context.Context, dst *os.File, m *member) error {
 
 	_, err = c.Cache.CopyTo(ctx, dst, m.sum)
 	if errors.Is(err, staging.ErrNotCached) { // other jobs have needed the room
-		return c.fetchPastCache(ctx, dst, m.sum, m.size)
+		return FetchPastCache(ctx, c.Job, dst, m.sum, m.size)
 	}
 	return placeFailure(ctx, c.in, err)
 }
 
-// fetchPastCache downloads a file for this job alone. Without its size, the file comes in one piece.
-func (s *Stager) fetchPastCache(ctx context.Context, dst *os.File, sum string, size int64) error {
+// FetchPastCache downloads a file for this job alone. Without its size, the file comes in one piece.
+func FetchPastCache(ctx context.Context, j *job.Job, dst *os.File, sum string, size int64) error {
 	if err := staging.Rewind(dst); err != nil {
 		return job.PreparationFailure(err)
 	}
@@ -314,7 +314,7 @@ func (s *Stager) fetchPastCache(ctx context.Context, dst *os.File, sum string, s
 	hash := sha256.New()
 	meter := transfer.MeterOf(ctx)
 	w := io.MultiWriter(&diskWriter{dst}, hash, meter)
-	if err := s.Client.ContentInRanges(ctx, s.Ref(), sum, w, 0, size); err != nil {
+	if err := j.Client.ContentInRanges(ctx, j.Ref(), sum, w, 0, size); err != nil {
 		return err
 	}
 	if hex.EncodeToString(hash.Sum(nil)) == sum {
@@ -325,7 +325,7 @@ func (s *Stager) fetchPastCache(ctx context.Context, dst *os.File, sum string, s
 		return errors.New("the downloaded data has the wrong SHA-256")
 	}
 	meter.Add(-size)
-	return s.fetchPastCache(ctx, dst, sum, 0)
+	return FetchPastCache(ctx, j, dst, sum, 0)
 }
 
 // diskWriter turns errors of the site's disk into a Failure.

@@ -164,7 +164,7 @@ func (s *Stager) placeInput(ctx context.Context, in *input) error {
 func (s *Stager) placePastCache(ctx context.Context, in *input) error {
 	var fetchErr error
 	err := s.copyInput(in, func(dst *os.File) error {
-		fetchErr = s.fetchPastCache(ctx, dst, in.SHA256, in.Size)
+		fetchErr = FetchPastCache(ctx, s.Job, dst, in.SHA256, in.Size)
 		return nil
 	})
 	if fetchErr != nil {

@@ -27,15 +27,23 @@ import (
 type Stager struct {
 	*job.Job
 
-	claim        staging.Claim
+	claim        *staging.Claim
 	skipsCache   bool // the disk may have room for one copy of the inputs, but not for two
 	failedTries  int  // that have fetched inputs in vain
 	isQuotaShort bool // a write has failed although its room was reserved
 	waitsForDisk atomic.Bool
+	lent         int64 // of the scratch space, to the copies in the cache, until End
 
 	mu      sync.Mutex
 	found   need // in this try, so far
 	largest need // of all tries
+	guess   guess
+}
+
+// guess is what the downloads of unknown size may need beyond the bytes that they had when room ran out.
+type guess struct {
+	bytes    int64
+	patience time.Duration // how long that room is worth waiting for
 }
 
 // need is the room that inputs take, in bytes.
@@ -44,16 +52,37 @@ type need struct {
 	cached int64 // of those files that cannot bypass the cache
 }
 
-// Begin begins a preparation. End or Release must follow.
-func (s *Stager) Begin() { s.claim.Preparing() }
-
-// End is called when the job needs nothing more from the cache. It returns the room that the inputs take.
-func (s *Stager) End() int64 {
+// End is called when the job needs nothing more from the cache, whose copies then give way to the scratch space. It
+// returns the room that the inputs take beside that space.
+func (s *Stager) End() (int64, error) {
+	s.Room.Keep(s.found.placed, s.unusedScratch()-s.lent)
 	s.claim.Release()
 	s.Cache.ClearIfShort()
-	s.Room.Keep(s.found.placed, s.Scratch())
-	return s.found.placed
+	if s.lent > 0 {
+		release, err := s.Disk.Claim(s.lent)
+		if err != nil { // a claim that evicts files can miss the room that it has made
+			release, err = s.Disk.Claim(s.lent)
+		}
+		if err != nil {
+			return 0, job.PreparationFailure(err)
+		}
+		defer release()
+	}
+	inputs := s.found.placed - min(s.checkpoint(), s.Scratch())
+	s.Room.Keep(inputs, s.Scratch())
+	return inputs, nil
 }
+
+// checkpoint returns the room of the files that an earlier part has saved.
+func (s *Stager) checkpoint() (bytes int64) {
+	for _, f := range s.Lease.Checkpoint {
+		bytes += room.OnDisk(f.Size)
+	}
+	return bytes
+}
+
+// unusedScratch returns the scratch space less the checkpoint, which the earlier part has written into that space.
+func (s *Stager) unusedScratch() int64 { return max(0, s.Scratch()-s.checkpoint()) }
 
 // Release gives up the job's room, and lets the cache remove its inputs.
 func (s *Stager) Release() {
@@ -62,7 +91,9 @@ func (s *Stager) Release() {
 }
 
 // Place puts the inputs into the directory work, after it has reserved their room and the job's scratch space.
+// End or Release must follow.
 func (s *Stager) Place(ctx context.Context, bundle *definition.Bundle, site *job.Permission, work string) (*Placed, error) {
+	s.claim = new(staging.Claim) // the download of an earlier try must give way if it has to be repeated
 	known, shown := s.claimInputs(bundle)
 	if err := s.reserve(ctx, known); err != nil {
 		return nil, err
@@ -84,7 +115,7 @@ func (s *Stager) Place(ctx context.Context, bundle *definition.Bundle, site *job
 // the progress, in which inputs count only if no URL makes their size unknown.
 func (s *Stager) claimInputs(bundle *definition.Bundle) (known need, shown int64) {
 	for _, in := range s.Lease.Inputs {
-		s.Cache.Claim(&s.claim, in.SHA256)
+		s.Cache.Claim(s.claim, in.SHA256)
 		s.Cache.Find(in.SHA256) // so that other files make room for this job first
 		shown += in.Size + in.ListSize
 		if def := bundle.Definition.Input(in.Name); def == nil || !def.Unpack || in.ListSize > 0 {
@@ -96,13 +127,10 @@ func (s *Stager) claimInputs(bundle *definition.Bundle) (known need, shown int64
 	if slices.ContainsFunc(s.Lease.Inputs, func(in siteapi.Input) bool { return in.URL != "" }) {
 		shown = 0
 	}
-	for _, f := range s.Lease.Checkpoint {
-		known.placed += room.OnDisk(f.Size)
-		known.cached += f.Size
-	}
+	known.placed += s.checkpoint()
 	folder, _ := FolderOf(s.Job, bundle) // other codes have none, and placeScript reports a malformed one
 	for _, f := range folder {
-		s.Cache.Claim(&s.claim, f.SHA256)
+		s.Cache.Claim(s.claim, f.SHA256)
 		known.placed += room.OnDisk(f.Size)
 		shown += f.Size
 	}
@@ -114,11 +142,7 @@ func (s *Stager) reserve(ctx context.Context, known need) error {
 	s.found = known
 	s.largest.placed = max(s.largest.placed, known.placed, known.cached) // an archive is no smaller when it is unpacked
 	s.largest.cached = max(s.largest.cached, known.cached)
-	beside := int64(0)
-	if s.Cache.Disk() == s.Disk {
-		beside = s.largest.cached
-	}
-	if err := s.await(ctx, s.largest.placed, beside); err != nil {
+	if err := s.awaitLargest(ctx); err != nil {
 		return err
 	}
 
@@ -131,15 +155,41 @@ func (s *Stager) reserve(ctx context.Context, known need) error {
 	return nil
 }
 
+// awaitLargest reserves the most that the inputs are known to need. The code does not run yet, so their copies in the
+// cache may use its scratch space.
+//
+// It first tries to get the room of the guess too, so that a download gets twice as far with each try. That room may
+// never be free, so the wait for it is short, and its lack is no failure.
+func (s *Stager) awaitLargest(ctx context.Context) error {
+	beside := int64(0)
+	if s.Cache.Disk() == s.Disk {
+		beside = s.largest.cached
+	}
+	s.lent = min(beside, s.unusedScratch())
+	scratch := s.unusedScratch() - s.lent
+
+	guessed := s.guess
+	s.guess = guess{}
+	for more := guessed.bytes; more > guessed.bytes/8; more /= 2 {
+		short, cancel := context.WithTimeout(ctx, guessed.patience)
+		err := s.await(short, s.Room, s.largest.placed+more, scratch, beside+min(beside, more))
+		cancel()
+		if err == nil {
+			return nil
+		}
+	}
+	return s.await(ctx, s.Room, s.largest.placed, scratch, beside)
+}
+
 // await waits for room. Meanwhile the attempt has no slot and protects no cached file, and its user sees what it needs.
-func (s *Stager) await(ctx context.Context, inputs, beside int64) error {
+func (s *Stager) await(ctx context.Context, hold *disk.Hold, inputs, scratch, beside int64) error {
 	s.claim.Release()
 	defer s.claim.Preparing()
 	observe := retry.Observe(ctx)
 	defer observe(nil)
 	var endWait func()
 
-	err := s.Room.Await(ctx, inputs, s.Scratch(), beside, func(lack *room.Shortage) {
+	err := hold.Await(ctx, inputs, scratch, beside, func(lack *room.Shortage) {
 		if endWait == nil {
 			endWait = s.Slot.WaitOutside()
 			s.Slot.Release()
@@ -229,6 +279,7 @@ func (s *Stager) RetryWhileFull(ctx context.Context, err error, prepare func() e
 	defer s.waitsForDisk.Store(false)
 
 	var backoff retry.Backoff
+	var known need
 	for paused := time.Duration(0); job.IsDiskFull(err) && paused < disk.MaxVainWait; err = prepare() {
 		s.ClearCacheAfter(err)
 		_ = s.Dir.Remove(s.Dir.Work()) // the next try does that too
@@ -236,8 +287,14 @@ func (s *Stager) RetryWhileFull(ctx context.Context, err error, prepare func() e
 			return err
 		}
 
-		// It grows from a quarter of a second to four minutes with the downloads that were in vain.
-		pause := max(backoff.Next(), time.Second/16<<min(2*s.failedTries, 12))
+		var pause time.Duration
+		switch {
+		case s.isQuotaShort: // it grows to four minutes with the downloads that were in vain
+			pause = max(backoff.Next(), time.Second/16<<min(2*s.failedTries, 12))
+		case s.largest == known: // otherwise the next try waits for more room than this one had
+			pause = backoff.Next()
+		}
+		known = s.largest
 		if retry.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
@@ -262,10 +319,13 @@ func (s *Stager) awaitLacking(ctx context.Context, err error) error {
 	case lack.Never:
 		return s.roomFailure(lack)
 	case s.Cache.Disk() != s.Disk && s.Cache.IsOwnError(err):
-		return nil
+		inCache := s.Cache.Disk().Add(func() int64 { return 0 })
+		defer inCache.Remove()
+		defer s.Release()
+		return s.await(ctx, inCache, 0, 0, max(lack.Needed, s.largest.cached))
 	}
 	defer s.Release()
-	return s.await(ctx, 0, max(0, lack.Needed-s.Scratch()))
+	return s.await(ctx, s.Room, 0, 0, lack.Needed)
 }
 
 func (s *Stager) lacksRoomForUsualJob() bool {

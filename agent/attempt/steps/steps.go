@@ -101,7 +101,6 @@ type Prepared struct {
 // Prepare writes everything that the job needs to the attempt's directory. It can be repeated. It calls admitted
 // as soon as the site's policy has said where the job will wait.
 func (s *Steps) Prepare(ctx context.Context, admitted func(where batch.Placement, isBound bool)) (p Prepared, err error) {
-	s.Inputs.Begin()
 	defer func() {
 		if err != nil {
 			s.Inputs.Release()
@@ -130,7 +129,9 @@ func (s *Steps) Prepare(ctx context.Context, admitted func(where batch.Placement
 		return p, err
 	}
 
-	p.Workspace.PlacedBytes = s.Inputs.End()
+	if p.Workspace.PlacedBytes, err = s.Inputs.End(); err != nil {
+		return p, err
+	}
 	p.Facts = ready.Facts
 	p.Facts.Staged = time.Now().UTC()
 	return p, nil

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"consort/agent/attempt/inputs"
 	"consort/agent/attempt/job"
 	"consort/agent/batch"
 	"consort/agent/staging"
@@ -128,19 +129,40 @@ func (o *OnDisk) placeSavedFile(ctx context.Context, work *os.Root, f siteapi.Fi
 	if filelist.IsFolder(f.Path) {
 		return nil
 	}
-	if err := o.Fetch(ctx, f.SHA256, f.Size); err != nil {
+	err := o.Fetch(ctx, f.SHA256, f.Size)
+	if job.IsShortage(err) { // only the job's own copy has reserved room
+		return o.placePastCache(ctx, work, f)
+	}
+	if err != nil {
 		return fmt.Errorf("fetch %s of the checkpoint: %w", f.Path, err)
 	}
 
-	err := o.Cache.Use(f.SHA256, func(src *os.File) error {
-		if err := work.RemoveAll(f.Path); err != nil {
-			return err
-		}
-		dst, err := work.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	err = o.Cache.Use(f.SHA256, func(src *os.File) error {
+		dst, err := replaceFile(work, f.Path)
 		if err != nil {
 			return err
 		}
 		return errors.Join(staging.CopyVerified(ctx, dst, src, f.SHA256), dst.Close())
 	})
 	return cmp.Or(context.Cause(ctx), job.PreparationFailure(err))
+}
+
+func (o *OnDisk) placePastCache(ctx context.Context, work *os.Root, f siteapi.File) error {
+	dst, err := replaceFile(work, f.Path)
+	if err != nil {
+		return job.PreparationFailure(err)
+	}
+	defer dst.Close()
+	if err := inputs.FetchPastCache(ctx, o.Job, dst, f.SHA256, f.Size); err != nil {
+		return fmt.Errorf("fetch %s of the checkpoint: %w", f.Path, err)
+	}
+	return job.PreparationFailure(dst.Close())
+}
+
+// replaceFile creates an empty file in place of whatever has its name.
+func replaceFile(work *os.Root, name string) (*os.File, error) {
+	if err := work.RemoveAll(name); err != nil {
+		return nil, err
+	}
+	return work.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 }
