@@ -137,7 +137,7 @@ func (f *fetcher) learnFromBreak(size int64, took time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.learn(f.count(size))
-	f.guess = guess{f.guess.bytes + size, max(f.guess.patience, min(took, time.Minute), time.Second/4)}
+	f.guess = guess{f.guess.bytes + size, max(f.guess.patience, min(4*took, time.Minute), 2*time.Second)}
 }
 
 // shown returns a URL for the readers of the job.
