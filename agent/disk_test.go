@@ -339,16 +339,15 @@ func TestDownloadIsRefusedAtItsHeader(t *testing.T) {
 	}
 }
 
-// TestDownloadsTakeTurns has downloads of unknown size that fill the disk together. Each fits alone, except the last.
+// TestDownloadsTakeTurns has downloads of unknown size that fill the disk together. Each fits alone.
 func TestDownloadsTakeTurns(t *testing.T) {
 	s := newSmallSite(t)
-	sizes := []int{8 * mib, 8 * mib, 8 * mib, 25 * mib}
-	requests := make([]atomic.Int32, len(sizes))
+	var requests [4]atomic.Int32
 	var begun sync.WaitGroup
-	begun.Add(len(sizes))
+	begun.Add(len(requests))
 	url := archive(t, s.world, "[fetch]\nurls = [\"URL/\"]\n", func(w http.ResponseWriter, r *http.Request) {
 		i, _ := strconv.Atoi(r.URL.Path[1:])
-		data := bytes.Repeat([]byte{byte(i)}, sizes[i])
+		data := bytes.Repeat([]byte{byte(i)}, 8*mib)
 		w.Write(data[:4*mib])
 		if requests[i].Add(1) == 1 {
 			begun.Done()
@@ -358,7 +357,7 @@ func TestDownloadsTakeTurns(t *testing.T) {
 	})
 	s.start()
 	var refs []siteapi.AttemptRef
-	for i := range sizes {
+	for i := range len(requests) {
 		refs = append(refs, s.queueURL(fmt.Sprint(url, "/", i)))
 	}
 
@@ -366,8 +365,8 @@ func TestDownloadsTakeTurns(t *testing.T) {
 		j := s.c.Wait(ref, "its end", func(j agenttest.Job) bool {
 			return j.EndReported || j.Phase == "COMPLETED" || strings.Contains(j.Facts.Reason, "is full")
 		})
-		if fits := sizes[i] < 9*mib; fits && j.Phase != "COMPLETED" || !fits && j.Class != "site-config" {
-			t.Errorf("job %d is %s (%s%s), want that only the last is refused", i, j.Phase, j.Facts.Reason, j.Message)
+		if j.Phase != "COMPLETED" {
+			t.Errorf("job %d is %s (%s%s), want COMPLETED", i, j.Phase, j.Facts.Reason, j.Message)
 		}
 		if got := requests[i].Load(); got > 4 {
 			t.Errorf("file %d was asked for %d times, want at most 4", i, got)

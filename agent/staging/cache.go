@@ -236,7 +236,7 @@ func (c *Cache) store(path, sha string, size int64) error {
 }
 
 // Add stores what write writes, and returns its SHA-256 and size. It fails with the error of write or of the disk.
-// After an error of write, the size is how far it has got.
+// After an error of write, the size is the least that the file needs.
 func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err error) {
 	f, err := os.CreateTemp(c.partDir(), unnamedPrefix)
 	if err != nil {
@@ -248,7 +248,7 @@ func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err 
 	w := c.newGrowing(f)
 	defer w.room.Close()
 	if err := write(w); err != nil {
-		return "", w.n, err
+		return "", w.n + w.refused, err
 	}
 	if err := f.Close(); err != nil { // NFS reports a full quota only now
 		return "", 0, err
@@ -330,6 +330,8 @@ type verifier struct {
 	n    int64
 	size int64
 	room *disk.Stream // nil: it reserves none
+
+	refused int64 // bytes of the write that got no room
 }
 
 // newGrowing returns a verifier for a file whose size is not known. The caller closes its room.
@@ -354,6 +356,7 @@ func (v *verifier) Write(b []byte) (int, error) {
 	}
 	if v.room != nil {
 		if err := v.room.Use(int64(len(b))); err != nil {
+			v.refused = int64(len(b))
 			return 0, v.roomError(err)
 		}
 	}

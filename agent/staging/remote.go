@@ -65,7 +65,7 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 	} else if r.part != nil {
 		o.file.Size = r.part.n
 		if errors.Is(o.err, ErrDisk) {
-			o.file.Size = max(r.part.n, r.note.Version.Size)
+			o.file.Size = max(r.part.n+r.part.refused, r.note.Version.Size)
 		}
 	}
 	if ctx.Err() == nil && !r.note.Version.Private && !errors.Is(o.err, ErrDisk) { // another caller may have room
