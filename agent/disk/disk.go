@@ -115,6 +115,7 @@ func (d *Disk) makeRoom(reserve func(keep room.Limit) error) error {
 		if d.cache == nil || !d.cache.Evict(max(1, still.Needed-d.Spare())) {
 			break
 		}
+		d.refresh()
 	}
 	return lack
 }

@@ -60,9 +60,6 @@ func (s *Stager) End() (int64, error) {
 	s.Cache.ClearIfShort()
 	if s.lent > 0 {
 		release, err := s.Disk.Claim(s.lent)
-		if err != nil { // a claim that evicts files can miss the room that it has made
-			release, err = s.Disk.Claim(s.lent)
-		}
 		if err != nil {
 			return 0, job.PreparationFailure(err)
 		}
