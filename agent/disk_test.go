@@ -455,6 +455,21 @@ func TestJobFailsOnFullDisk(t *testing.T) {
 	}
 }
 
+// TestSuccessWithoutInodes has a code that waits until the agent has noted the full disk, and then frees it.
+func TestSuccessWithoutInodes(t *testing.T) {
+	s := newSmallSite(t)
+	if err := syscall.Mount("", s.cfg.State, "", syscall.MS_REMOUNT, "nr_inodes=1000"); err != nil {
+		t.Fatal(err)
+	}
+	s.start()
+	script := `: >begun; mkdir many; i=0; while touch many/$i 2>/dev/null; do i=$((i+1)); done; ` +
+		`until [ ../../../disk-full -nt begun ]; do sleep 0.1; done; rm -r many`
+	j := s.c.WaitPhase(s.queue(0, 1, script, 2*mib), "ERROR")
+	if !strings.Contains(j.Message, "may be incomplete") {
+		t.Errorf("got %s: %s; want that the results may be incomplete", j.Class, j.Message)
+	}
+}
+
 func (s *smallSite) queueURL(url string) siteapi.AttemptRef { return s.c.Queue(s.leaseOfURL(url)) }
 
 func (s *smallSite) leaseOfURL(url string) siteapi.Lease {

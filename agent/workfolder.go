@@ -9,12 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"consort/agent/attempt/job"
+	"consort/agent/staging"
 	"consort/shared/siteapi"
 )
 
 const (
 	// workCheckGap is the time between two questions to the file system of the work folder.
 	workCheckGap = 5 * time.Second
+	// tightCheckGap replaces it while the disk is nearly full. A code that fills it often deletes its files at once.
+	tightCheckGap = 200 * time.Millisecond
 	// workSilence is the time without an answer after which the site takes no jobs.
 	workSilence = 15 * time.Second
 )
@@ -37,7 +40,11 @@ func (w *workDisk) ask(site *job.Services) {
 
 	var disk unix.Statfs_t
 	err := unix.Statfs(site.WorkFolder, &disk)
-	site.Disk.Observe(inBytes(disk))
+	if disk.Files > 0 && disk.Ffree == 0 {
+		site.Disk.Look()
+	} else {
+		site.Disk.Observe(inBytes(disk))
+	}
 	site.Cache.CountAsFree(site.WorkFolder, &disk)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -87,8 +94,12 @@ func (a *Agent) watchWorkFolder() (wait func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for a.rest.Sleep(ctx, workCheckGap, restingGap) == nil {
+		for gap := workCheckGap; a.rest.Sleep(ctx, gap, restingGap) == nil; {
 			a.work.ask(&a.rt.Services)
+			gap = workCheckGap
+			if staging.IsNearlyFull(a.workSpace(), a.cfg.MinFree) {
+				gap = tightCheckGap
+			}
 		}
 	}()
 	return func() {
