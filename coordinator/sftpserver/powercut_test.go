@@ -10,7 +10,7 @@ import (
 // TestSealSurvivesPowerCut: a job is committed right after its seal.
 func TestSealSurvivesPowerCut(t *testing.T) {
 	hosts, w := testenv.NewHosts(t, 1), newWorld(t)
-	w.dir, w.addr = hosts.Disk(1, 64), ""
+	w.dir, w.addr = hosts.Disk(1, 256), ""
 	w.restart()
 	job, files := w.lease("here", 1), []staging.File{output(t, t.TempDir(), "result", 10_000, 1)}
 	m, err := w.uploader("here", w.site("here")).Push(t.Context(), staging.Upload{Job: job, Epoch: 1, Files: files})

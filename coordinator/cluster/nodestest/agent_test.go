@@ -29,7 +29,8 @@ import (
 	"consort/shared/uws"
 )
 
-const outputSize = 2 << 20
+// outputSize is more than a node takes while its disk is nearly full.
+const outputSize = siteapi.SmallResult + 1<<20
 
 // uploadNode is a coordinator whose SFTP port and disk the test controls.
 type uploadNode struct {
@@ -236,8 +237,8 @@ func TestFullNodeTakesNoUploads(t *testing.T) {
 	})
 	f.startAgent()
 	f.wantCompleted(f.submit())
-	if got := full.received.Load(); got > outputSize {
-		t.Errorf("the full node got %d bytes", got)
+	if got := full.received.Load(); got > outputSize/2 {
+		t.Errorf("the full node got %d bytes, want none of the output", got)
 	}
 }
 
