@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"consort/agent/agenttest"
 	"consort/agent/staging"
@@ -467,6 +468,42 @@ func TestSuccessWithoutInodes(t *testing.T) {
 	j := s.c.WaitPhase(s.queue(0, 1, script, 2*mib), "ERROR")
 	if !strings.Contains(j.Message, "may be incomplete") {
 		t.Errorf("got %s: %s; want that the results may be incomplete", j.Class, j.Message)
+	}
+}
+
+// TestDiskIsFullWhileAgentIsStopped has a code that ignores failed writes. The disk has room when the agent is back.
+func TestDiskIsFullWhileAgentIsStopped(t *testing.T) {
+	const fill = agenttest.Hello + `until [ -e ../../../go ]; do sleep 0.1; done; cat /dev/zero >../../../other 2>/dev/null`
+	for name, script := range map[string]string{
+		"for a while": fill + `; until [ -n "$(find .. -name started -perm -1000)" ]; do sleep 0.1; done; rm ../../../other`,
+		"at the end":  fill + "; exit 0",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSmallSite(t)
+			stop := s.start()
+			ref := s.queue(0, 1, script, 2*mib)
+			s.awaitStart(ref)
+			stop()
+
+			if err := os.WriteFile(s.state("go"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			hasEnded := testenv.Poll(time.Minute, func() bool {
+				found, _ := filepath.Glob(filepath.Join(s.cfg.Work, "*", "*", "exit"))
+				return len(found) > 0
+			})
+			if !hasEnded {
+				t.Fatal("the code has not ended")
+			}
+			if err := os.RemoveAll(s.state("other")); err != nil {
+				t.Fatal(err)
+			}
+
+			s.start()
+			if j := s.c.WaitPhase(ref, "ERROR"); !strings.Contains(j.Message, "may be incomplete") {
+				t.Errorf("got %s: %s; want that the results may be incomplete", j.Class, j.Message)
+			}
+		})
 	}
 }
 

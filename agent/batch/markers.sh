@@ -32,6 +32,21 @@ until_written() {
 	[ "$tries" -lt 3 ] || chmod -t "$dir"
 }
 
+# look_at_disk: gives the file started the sticky bit, which needs no room, if the disk is full. The agent may be stopped,
+# and a code may ignore a failed write. Some file systems always show no room, so a write must fail too. It sets look_gap
+# to the seconds in which writes of 1 GiB/s could fill the disk, between 1 and 30.
+look_at_disk() {
+	# shellcheck disable=SC2046 # four numbers
+	set -- $(stat -f -c '%a %S %c %d' "$dir")
+	look_gap=30
+	[ "$#" = 4 ] || return 0
+	[ "$3" = 0 ] || [ "$4" != 0 ] || set -- 0 0
+	[ $(($1 * $2 / 1073741824)) -ge 30 ] || look_gap=$(($1 * $2 / 1073741824 + 1))
+	[ $(($1 * $2)) -lt 65536 ] || return 0
+	dd if=/dev/urandom of="$dir/trial" bs=65536 count=1 || chmod +t "$dir/started"
+	rm -f "$dir/trial"
+} 2>/dev/null
+
 # is_whole FILE: whether the last line is "done". NFS can accept a write and refuse it when the file is closed, and a
 # shell does not notice that.
 is_whole() {
@@ -88,7 +103,7 @@ list_report() {
 	report=$report$newline.
 	for path in "$dir"/*; do
 		case ${path##*/} in
-		exit.new | started | room | processor) ;; # exit.new repeats started, and no decision depends on the processor
+		exit.new | started | room | trial | processor) ;; # exit.new repeats started, and no decision depends on the processor
 		wrapper | params.json | secrets.json | watch-list | probe-* | *"$newline"*) ;; # the agent does not read them again
 		*)
 			[ -n "${has_inputs-yes}" ] || [ "${path##*/}" != inputs.json ] || continue
@@ -113,7 +128,10 @@ report_end() {
 	! has_new_refusals || until_written create "$dir/refusals"
 	use_probes
 	end_read_watcher
-	until_written write_exit "$1" "${2:--}"
+	if ! write_exit "$1" "${2:--}"; then
+		look_at_disk
+		until_written write_exit "$1" "${2:--}"
+	fi
 	if ! sync_outputs; then
 		until_written write_exit "$1" sync
 		sync_report

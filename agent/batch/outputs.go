@@ -2,9 +2,12 @@ package batch
 
 import (
 	_ "embed"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"consort/agent/jobfile"
 	"consort/shared/lazyregexp"
 )
 
@@ -60,4 +63,14 @@ func DoubtOfFiles(dir string) string {
 		return "the site could not check whether the file server accepted the files written on the job's other nodes"
 	}
 	return ""
+}
+
+// SawFullDisk reports whether the wrapper has found the disk full while the code ran, or at its end.
+func SawFullDisk(dir string) bool {
+	f, info, err := jobfile.OpenCached(filepath.Dir(dir), filepath.Join(dir, StartedFile))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return info.Mode()&fs.ModeSticky != 0
 }

@@ -32,10 +32,14 @@ var memoryText string
 //go:embed watch.sh
 var watchText string
 
-// watchScript returns the part of the wrapper that watches the running code. Package local does that itself.
+//go:embed diskwatch.sh
+var diskWatchText string
+
+// watchScript returns the part of the wrapper that watches the running code. Package local does that itself,
+// and leaves only the disk to the wrapper.
 func (p Program) watchScript() string {
 	if p.IsLocal {
-		return ""
+		return diskWatchText
 	}
 	return strings.NewReplacer("@STALL@", ticks(stallTime), "@GRACE@", fmt.Sprint(wholeSeconds(killGrace))).
 		Replace(watchText)

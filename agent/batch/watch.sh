@@ -83,7 +83,7 @@ check_refusals() {
 # a pool of processes would wait for its worker until the run limit. Samples become rarer with time.
 watch_code() {
 	pause='' usage='' largest=0 total=0 cpu=0 steps=0 ticks=0 bytes=0
-	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 next_check=0 lowest_pid=$pid newest_pid=$pid
+	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 next_check=0 next_look=0 lowest_pid=$pid newest_pid=$pid
 	trap '[ -z "$pause" ] || kill "$pause"; exit 0' TERM
 	trap '' HUP USR1 USR2 XCPU
 	read_clock
@@ -94,6 +94,7 @@ watch_code() {
 		read_clock
 		! has_lost_process || break
 		[ "$now" -lt "$next_check" ] || check_refusals
+		[ "$now" -lt "$next_look" ] || { look_at_disk; next_look=$((now + 100 * look_gap)); }
 		[ "$now" -ge "$next" ] || continue
 
 		sampled_at=$now gap=$((now - began < 30000 ? (now - began) / 10 : 3000))

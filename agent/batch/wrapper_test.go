@@ -321,6 +321,20 @@ func TestRoomForOneFile(t *testing.T) {
 	})
 }
 
+// TestFullDiskIsMarked has a code that frees the disk again when the wrapper has seen it full.
+func TestFullDiskIsMarked(t *testing.T) {
+	shells(t, func(t *testing.T, shell []string) {
+		a := newAttempt(t, shell, "sh", "-c", makeFiles+"; until [ -k ../started ]; do sleep 0.1; done; rm file*")
+		fewFiles(t, a.dir)
+		if err := os.Mkdir(a.WorkDir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if e := a.run(t); e.Status != 0 || !SawFullDisk(a.dir) {
+			t.Errorf("got %+v, want a success on a disk that was marked as full", e)
+		}
+	})
+}
+
 // TestFolderRemovedByCode: the wrapper does not wait for disk space if the code has removed the folder.
 func TestFolderRemovedByCode(t *testing.T) {
 	shells(t, func(t *testing.T, shell []string) {

@@ -80,6 +80,9 @@ func (s *Steps) findFullDisk(e *workspace.Ended, failure *job.Failure, isGood bo
 	}
 	to := cmp.Or(e.Facts.Ended, time.Now()).Add(time.Second) // a batch system rounds down
 	cause := s.Disk.WasFull(from, to)
+	if cause == nil && batch.SawFullDisk(s.Dir.Meta()) {
+		cause = unix.ENOSPC
+	}
 
 	switch {
 	case isGood && errors.Is(cause, unix.EDQUOT) && batch.DoubtOfFiles(s.Dir.Meta()) != "":
