@@ -314,8 +314,8 @@ func (s *Server) buildServices(context.Context) error {
 		Ready: s.ready, AwaitStart: s.awaitStart, CatchUp: s.log.beginRequest,
 		Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly, Owner: s.cfg.Owner,
-		PrivateLogins: s.cfg.PrivateLogins,
-		Proxies:       s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
+		PrivateLogins: s.cfg.PrivateLogins, HasRequest: s.hasRequest,
+		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
 		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(), Disk: s.allFiles,
 		Announcement: func() string { return s.sites.Announcement().GetText() },
 	})

@@ -66,6 +66,10 @@ func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*comma
 	} else if hard && !freesSpace(c) && !changesNodes(c) {
 		return nil, content.ErrDiskLow
 	}
+	return command.ProposeOnce(ctx, c, func() (*command.Result, error) { return l.append(ctx, c) })
+}
+
+func (l *replicatedLog) append(ctx context.Context, c *command.Command) (*command.Result, error) {
 	data, err := command.Encode(c)
 	if err != nil {
 		return nil, err
@@ -164,4 +168,12 @@ func (s *Server) publish(events []state.Event) {
 		}
 	}
 	s.hub.Publish(out)
+}
+
+// hasRequest reports whether a command of a user had an idempotency key.
+func (s *Server) hasRequest(user, key string) bool {
+	return s.state.View(func(v *state.View) error {
+		_, err := v.Request(user, key)
+		return err
+	}) == nil
 }

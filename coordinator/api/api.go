@@ -54,6 +54,8 @@ type Config struct {
 	// CatchUp waits until the node has all changes that were acknowledged, and returns the context for the request.
 	// Default: it does not wait.
 	CatchUp func(context.Context) (context.Context, error)
+	// HasRequest reports whether a command of a user had an idempotency key. Default: never.
+	HasRequest func(user, key string) bool
 	// Notice returns a message for the operator of a node that is ready, or "". /readyz shows it. Default: always "".
 	Notice func() string
 	// ClusterID and NodeURLs are for clients that change to another node by themselves. Default: they learn nothing.
@@ -132,6 +134,9 @@ func (c *Config) setDefaults() error {
 	if c.Announcement == nil {
 		c.Announcement = func() string { return "" }
 	}
+	if c.HasRequest == nil {
+		c.HasRequest = func(string, string) bool { return false }
+	}
 	if c.Notice == nil {
 		c.Notice = func() string { return "" }
 	}
@@ -203,7 +208,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Owner != nil {
 		s.app.Get(ownerLoginPath, cfg.Owner.logIn)
 	}
-	s.app.Use(s.checkFormer, s.catchUp, s.authenticate, s.challengeGuests, s.refuseCrossOrigin)
+	s.app.Use(s.checkFormer, s.catchUp, s.authenticate, s.challengeGuests, s.refuseCrossOrigin, newForms(cfg).handle)
 	for _, surface := range cfg.Routes {
 		surface.AddRoutes(s.app)
 	}

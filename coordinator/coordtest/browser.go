@@ -2,6 +2,7 @@ package coordtest
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 	"strings"
 	"testing"
@@ -63,6 +64,14 @@ func (b *Browser) Submit(path string, pairs ...string) string {
 		b.t.Fatalf("%s: status %d: %s", path, a.Status, a.Text())
 	}
 	return a.Header.Get("Location")
+}
+
+// SendFrom sends a form to a path as the page at another address would, for a user. An equal form is a new one, unless it
+// has the same field form.once.
+func (b *Browser) SendFrom(address, user, path string, pairs ...string) *Answer {
+	b.t.Helper()
+	stamp := []string{"form.once", rand.Text(), "form.page", address, "form.login", user}
+	return b.Send(Form(path, append(stamp, pairs...)...))
 }
 
 // Login logs in with a token.

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -32,17 +33,35 @@ var errorTitles = map[int]string{
 }
 
 // errorContent is the content of an error page.
-type errorContent struct{ Title, Message, Back, RequestID string }
+type errorContent struct {
+	Title, Message, Back, RequestID string
+
+	From, Login    string // the page that had the form, and where to log in for it
+	MayBeDone      bool
+	CanBeSentLater bool
+}
 
 // SendError answers with an error as a page. The caller has set the status.
 func SendError(c *fiber.Ctx, status int, message string) error {
-	title := errorTitles[status]
-	if title == "" {
-		title = http.StatusText(status)
+	content := errorContent{Title: cmp.Or(errorTitles[status], http.StatusText(status)), Message: Sentence(message)}
+	if c.Method() == fiber.MethodPost {
+		content.MayBeDone = status >= http.StatusInternalServerError
+		content.CanBeSentLater = content.MayBeDone || status == http.StatusTooManyRequests
 	}
-	return errorPages().Send(c, "error", Page{Title: title, Content: errorContent{
-		Title: title, Message: Sentence(message), Back: Path(c) + "/", RequestID: request.ID(c),
-	}})
+	return sendError(c, content)
+}
+
+// SendNews answers with a page that has only a message.
+func SendNews(c *fiber.Ctx, title, message string) error {
+	return sendError(c, errorContent{Title: title, Message: Sentence(message)})
+}
+
+func sendError(c *fiber.Ctx, content errorContent) error {
+	content.Back, content.RequestID = Path(c)+"/", request.ID(c)
+	if c.Method() == fiber.MethodPost {
+		content.From = formAddress(c)
+	}
+	return errorPages().Send(c, "error", Page{Title: content.Title, Content: content})
 }
 
 // WantsHTML reports whether the answer to a request is shown to a person: browsers ask for HTML when somebody opens an
@@ -57,26 +76,15 @@ func WantsHTML(c *fiber.Ctx) bool {
 // for HTML, although they need the status 401 to log in.
 const javaAccept = "text/html, image/gif, image/jpeg,"
 
-// SendLogin sends a browser to the login page. After the login it returns to this page, or to the one with the form that
-// was sent.
+// SendLogin sends a browser to the login page, from which it returns to this page. A form gets a page instead, because
+// the browser keeps what it has sent only while it stays there.
 func SendLogin(c *fiber.Ctx) error {
-	next := Address(c)
-	if c.Method() != fiber.MethodGet {
-		next = formAddress(c)
+	if c.Method() != fiber.MethodPost {
+		return SeeOther(c, Path(c, "login")+"?next="+url.QueryEscape(Address(c)))
 	}
-	address := Path(c, "login")
-	if next != "" {
-		address += "?next=" + url.QueryEscape(next)
-	}
-	return SeeOther(c, address)
-}
-
-// formAddress returns the address of the page from which a form was sent, without a host. It is empty if that is unknown.
-func formAddress(c *fiber.Ctx) string {
-	from, err := url.Parse(c.Get(fiber.HeaderReferer))
-	base, baseErr := url.Parse(request.Base(c))
-	if err != nil || baseErr != nil || from.Host == "" || from.Host != base.Host {
-		return ""
-	}
-	return from.RequestURI()
+	c.Status(http.StatusForbidden) // 401 would open the browser's own window for a password
+	return sendError(c, errorContent{
+		Title: "Please log in", Message: "Nothing was done, because you are not logged in as the user who opened the form.",
+		Login: Path(c, "login"),
+	})
 }

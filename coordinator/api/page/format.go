@@ -30,6 +30,7 @@ var functions = template.FuncMap{
 	"since":    Since,
 	"time":     timeElement,
 	"until":    Until,
+	"was":      was,
 }
 
 // phaseWords are the phases of UWS in plain English. Pages that show a phase keep its name in data-phase, from which the

@@ -97,6 +97,7 @@ type frame struct {
 	IsAuthor bool
 	IsAdmin  bool
 	Address  string    // of this page, to return to it after a login
+	From     string    // of the page that had the form, if this one answers a form
 	Now      time.Time // for browsers whose clock is wrong
 
 	Announcement string // of the operators, for all users
@@ -109,6 +110,10 @@ func (t *Templates) Send(c *fiber.Ctx, name string, p Page) error {
 		Page: p, Root: Root(c), User: user.Name, LoggedIn: !user.Anonymous, IsAuthor: request.GetInfo(c).IsAuthor,
 		CanLogin: p.Section != "login" && request.GetInfo(c).CanLogin, Address: Address(c), Now: time.Now(),
 		Brand: BrandOf(c), IsAdmin: request.GetInfo(c).IsAdmin,
+	}
+	if c.Method() == fiber.MethodPost {
+		f.From = formAddress(c)
+		f.Address = f.From
 	}
 	if read := request.GetInfo(c).Announcement; read != nil {
 		f.Announcement = read()
@@ -133,8 +138,12 @@ func (t *Templates) send(c *fiber.Ctx, name, part string, content any, connect [
 	if err := t.pages[name].ExecuteTemplate(&html, part, content); err != nil {
 		return fmt.Errorf("page %s: %w", name, err)
 	}
+	text, err := refill(c, stampForms(c, html.text))
+	if err != nil {
+		return fmt.Errorf("page %s: %w", name, err)
+	}
 	setHeaders(c, connect)
-	return sendCompressed(c, html.text)
+	return sendCompressed(c, text)
 }
 
 // countedBuffer counts its memory when it grows. Escapes can make a page twenty times as large as the values in it.

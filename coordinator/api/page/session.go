@@ -74,13 +74,20 @@ func UseSession(c *fiber.Ctx, session string) {
 	c.Request().Header.SetCookie(cookieName(c, sessionCookie), session)
 }
 
-// TakeBackSession removes a new session from the answer, and returns it; "" if there is none.
-func TakeBackSession(c *fiber.Ctx) string {
-	name := cookieName(c, sessionCookie)
-	cookie, err := http.ParseSetCookie(string(c.Response().Header.PeekCookie(name)))
-	if err != nil || cookie.Value == "" {
+// NewSession returns the session that the answer sets, or "".
+func NewSession(c *fiber.Ctx) string {
+	cookie, err := http.ParseSetCookie(string(c.Response().Header.PeekCookie(cookieName(c, sessionCookie))))
+	if err != nil {
 		return ""
 	}
-	c.Response().Header.DelCookie(name)
 	return cookie.Value
+}
+
+// TakeBackSession removes a new session from the answer, and returns it; "" if there is none.
+func TakeBackSession(c *fiber.Ctx) string {
+	session := NewSession(c)
+	if session != "" {
+		c.Response().Header.DelCookie(cookieName(c, sessionCookie))
+	}
+	return session
 }

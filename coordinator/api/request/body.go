@@ -1,6 +1,7 @@
 package request
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
@@ -61,6 +62,9 @@ func bodyStream(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	if stream == nil {
 		return http.NoBody, nil
 	}
+	if held, ok := c.Locals(heldKey{}).([]byte); ok {
+		stream = bytes.NewReader(held)
+	}
 	if rest, ok := c.Locals(restKey{}).(io.Reader); ok {
 		stream = io.MultiReader(stream, rest)
 	}
@@ -69,6 +73,11 @@ func bodyStream(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	}
 	return stream, nil
 }
+
+type heldKey struct{}
+
+// PutBack lets the handler read data in place of the body, which a middleware has read.
+func PutBack(c *fiber.Ctx, data []byte) { c.Locals(heldKey{}, data) }
 
 type restKey struct{}
 
@@ -156,6 +165,9 @@ func ReadBody(c *fiber.Ctx, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	n := c.Context().Request.Header.ContentLength()
+	if held, ok := c.Locals(heldKey{}).([]byte); ok {
+		n = len(held)
+	}
 	if isArriving(c) {
 		defer Meter(c).Release(arrivalMemory)
 	}

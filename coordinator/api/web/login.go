@@ -28,6 +28,12 @@ func (h *Handlers) getLogin(c *fiber.Ctx) error {
 	return h.sendLogin(c, loginPage{Next: strings.Clone(c.Query("next"))})
 }
 
+// getUser tells the script of a page who is logged in, before it sends a form.
+func getUser(c *fiber.Ctx) error {
+	c.Set(fiber.HeaderCacheControl, "no-store")
+	return c.SendString(page.Login(c))
+}
+
 func (h *Handlers) sendLogin(c *fiber.Ctx, p loginPage) error {
 	p.Action, p.OpenID = page.Path(c, "login"), h.openIDButtons(c, "next", p.Next)
 	p.Contact = withLinks(strings.TrimSpace(h.Contact))
@@ -117,9 +123,7 @@ func (h *Handlers) sendLoginError(c *fiber.Ctx, f loginFields, err error) error 
 
 // localAddress returns an address of this server, or the first page if it is one of another server.
 func localAddress(c *fiber.Ctx, address string) string {
-	outside := !strings.HasPrefix(address, page.Root(c)+"/") || strings.HasPrefix(address, "//") ||
-		strings.ContainsAny(address, "\\\r\n\t")
-	if outside {
+	if !page.IsLocal(c, address) {
 		return page.Path(c) + "/"
 	}
 	return address

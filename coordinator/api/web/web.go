@@ -82,6 +82,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/static/:hash/:name", page.SendAsset)
 	r.Get("/login", h.getLogin)
 	r.Post("/login", h.postLogin)
+	r.Get("/login/user", getUser)
 	r.Post("/logout", h.postLogout)
 	r.Get("/login/program", h.getProgramLogin)
 	r.Post("/login/program", h.postProgramLogin)
