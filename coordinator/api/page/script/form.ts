@@ -1,6 +1,7 @@
 // The form of a code: the request for programs follows the fields, and uploads show their progress.
 
 import { replace } from "./live";
+import { fieldsOf, isChanged } from "./typed";
 import { checkSize, remindOfUpload, upload } from "./upload";
 
 /** enhanceForm adds what needs a script to the form of a code, if the page has one. */
@@ -20,19 +21,7 @@ export function enhanceForm(): void {
   form.querySelector<HTMLElement>("[autofocus]")?.focus();
 
   const example = document.querySelector<HTMLFormElement>("#example-form:not([data-sent])");
-  example?.addEventListener("submit", () => (example.target = [...form.elements].some(isChanged) ? "_blank" : ""));
-}
-
-/** isChanged reports whether a field has something that the user would lose with the page. */
-function isChanged(field: Element): boolean {
-  if (field instanceof HTMLSelectElement) {
-    return field.selectedIndex !== Math.max(0, [...field.options].findIndex((option) => option.defaultSelected));
-  }
-  if (field instanceof HTMLInputElement && ["checkbox", "radio"].includes(field.type)) {
-    return field.checked !== field.defaultChecked;
-  }
-  const isText = field instanceof HTMLInputElement || field instanceof HTMLTextAreaElement;
-  return isText && field.value !== field.defaultValue;
+  example?.addEventListener("submit", () => (example.target = fieldsOf(form).some(isChanged) ? "_blank" : ""));
 }
 
 let running: AbortController | undefined;

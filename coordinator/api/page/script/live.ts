@@ -1,6 +1,7 @@
 // Live updates: the server sends the parts of the page that have changed. See package live of the server.
 
 import { count, showLocalTimes } from "./times";
+import { moveFields } from "./typed";
 
 /** Update is a changed element: its new HTML, or the id and HTML of each child ("" for a child that is unchanged). */
 interface Update {
@@ -110,27 +111,21 @@ function replaceChildren(list: Element, items: [string, string][]): void {
 
 /** replace replaces an element and keeps what the user did in it: typed text, marked boxes, open details, focus. */
 export function replace(old: Element, fresh: Element): void {
-  for (const box of old.querySelectorAll<HTMLInputElement>("input:checked")) {
-    const same = fresh.querySelector<HTMLInputElement>(`input[name="${box.name}"][value="${CSS.escape(box.value)}"]`);
-    if (same) same.checked = true;
-  }
-  for (const field of old.querySelectorAll<HTMLInputElement>("input[id]")) {
-    const same = fresh.querySelector<HTMLInputElement>("#" + CSS.escape(field.id));
-    if (same && field.value !== field.defaultValue) same.value = field.value;
-  }
+  const focused = document.activeElement;
+  const focus = old.contains(focused) ? positionOf(old, focused!) : -1;
+  moveFields(old, fresh);
   old.querySelectorAll("details").forEach((details, i) => {
     const same = fresh.querySelectorAll("details")[i];
     if (same) same.open = details.open;
   });
-  const focus = old.contains(document.activeElement) ? positionOf(old, document.activeElement!) : -1;
 
   old.replaceWith(fresh);
   showLocalTimes(fresh);
-  if (focus >= 0) focusable(fresh)[focus]?.focus();
+  if (focus >= 0) (fresh.contains(focused) ? (focused as HTMLElement) : focusable(fresh)[focus])?.focus();
 }
 
 function focusable(root: Element): HTMLElement[] {
-  return [root, ...root.querySelectorAll("a[href], button, input, select, summary, [tabindex]")] as HTMLElement[];
+  return [root, ...root.querySelectorAll("a[href], button, input:not([type=hidden]), select, textarea, summary, [tabindex]")] as HTMLElement[];
 }
 
 function positionOf(root: Element, element: Element): number {

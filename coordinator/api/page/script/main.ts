@@ -2,6 +2,7 @@
 // that grow, progress of uploads. "make generate" builds static/app.js from this folder.
 
 import { offerCopying } from "./copy";
+import { keepDrafts } from "./drafts";
 import { enhanceForm } from "./form";
 import { sendOnChoice } from "./instant";
 import { follow } from "./live";
@@ -10,9 +11,12 @@ import { loadParts } from "./part";
 import { answerPortal } from "./portal";
 import { offerSending } from "./samp";
 import { enhanceSelection } from "./selection";
+import { guardForms } from "./send";
 import { count, showLocalTimes } from "./times";
 import { watchJob } from "./watch";
 
+keepDrafts();
+guardForms();
 showLocalTimes(document.body);
 count();
 setInterval(count, 1000);

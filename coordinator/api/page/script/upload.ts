@@ -1,8 +1,11 @@
 // Uploads with progress. Without this script, the browser sends the form itself.
 
+import { keepAnswer, noteSending } from "./drafts";
 import { needsPieces, resumableFrom, sendResumably, withUploads } from "./resume";
 import { size } from "./size";
 import { duration } from "./times";
+
+const unknown = "It is not known whether the job was created. Send the form again without changes: you get only one job.";
 
 /**
  * upload sends a form with files and shows the progress. If the server refuses a value or only counts, the page
@@ -38,9 +41,13 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
     send().catch(fail);
     return true;
   };
-  request.upload.onload = () => (isSent = true);
+  request.upload.onload = () => {
+    isSent = true;
+    noteSending();
+  };
   request.onerror = () => {
-    if (isSent || !triesPieces()) status.fail("The connection failed. Nothing was created. Try again.");
+    if (isSent) status.fail("The connection failed. " + unknown);
+    else if (!triesPieces()) status.fail("The connection failed before all was sent. Send the form again.");
   };
   request.onload = () => {
     const page = new DOMParser().parseFromString(request.responseText, "text/html");
@@ -48,17 +55,20 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
     if (!main && triesPieces()) return;
     if (main?.querySelector("form[data-preview]")) {
       document.getElementById("main")!.replaceWith(main);
+      keepAnswer();
       ready();
     } else if (request.status < 400) {
       location.assign(request.responseURL);
     } else {
-      status.fail(main?.querySelector("p")?.textContent || `The server answered with status ${request.status}.`);
+      const message = page.getElementById("refusal")?.textContent ?? `The server answered with status ${request.status}.`;
+      status.fail(request.status >= 500 ? `${message} ${unknown}` : message);
     }
   };
   status.cancel.onclick = () => {
     cancelled.abort();
     request.abort();
-    status.remove();
+    if (isSent) status.fail("All was sent before you cancelled. " + unknown);
+    else status.remove();
   };
   refusal(form, body)
     .then((message) => (message ? status.fail(message) : send()))
