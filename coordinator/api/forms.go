@@ -47,7 +47,7 @@ func (f *forms) handle(c *fiber.Ctx) error {
 	}
 	if c.Get(fiber.HeaderContentType) != fiber.MIMEApplicationForm {
 		err := c.Next()
-		if _, isAtField := errors.AsType[*page.FieldError](err); isAtField {
+		if _, isAtField := errors.AsType[*command.FieldError](err); isAtField {
 			return f.refuse(c, new(page.Refill), err)
 		}
 		return err
@@ -112,7 +112,7 @@ func (f *forms) refuse(c *fiber.Ctx, refill *page.Refill, err error) error {
 	if refill.Messages == nil {
 		refill.Messages = map[string][]string{}
 	}
-	mistake, isAtField := errors.AsType[*page.FieldError](err)
+	mistake, isAtField := errors.AsType[*command.FieldError](err)
 	for _, p := range httperror.Problems(err) {
 		if isAtField && answer.Status < http.StatusInternalServerError {
 			p.Name = mistake.Field

@@ -30,7 +30,7 @@ func (g *Guard) applicationUser(t *state.Token, name string, now time.Time) (Pri
 		return Principal{}, fmt.Errorf("%w: the account %.150q does not belong to the application; use another name",
 			ErrBadCredentials, full)
 	case user.GetDisabled():
-		return Principal{}, errDisabled
+		return Principal{}, ErrDisabled
 	}
 	return Principal{Name: full, Token: t.Id}, nil
 }

@@ -308,12 +308,13 @@ func (g *Guard) principalOf(t *state.Token, now time.Time) (Principal, error) {
 	case t.Application() != "":
 		return Principal{}, errNeedsUser
 	case user == nil || user.Disabled:
-		return Principal{}, errDisabled
+		return Principal{}, ErrDisabled
 	}
 	return Principal{Name: t.User, Token: t.Id, Portal: t.Session.GetOrigin()}, nil
 }
 
-var errDisabled = fmt.Errorf("%w: the account is disabled", ErrBadCredentials)
+// ErrDisabled is returned only for the right password or token.
+var ErrDisabled = fmt.Errorf("%w: the account is disabled", ErrBadCredentials)
 
 // checkValid returns why a token has ended, or nil.
 func (g *Guard) checkValid(t *state.Token, now time.Time) error {

@@ -73,7 +73,7 @@ func (g *Guard) CheckPassword(ctx context.Context, name, password, client string
 		return Principal{}, err
 	}
 	if user.Disabled {
-		return Principal{}, errDisabled
+		return Principal{}, ErrDisabled
 	}
 	return Principal{Name: name}, nil
 }

@@ -23,6 +23,11 @@ import (
 
 const maxPrefixes = 10
 
+// invalidAt is invalid for a mistake in one field.
+func invalidAt(field, format string, args ...any) error {
+	return &command.FieldError{Field: field, Err: invalid(format, args...)}
+}
+
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", command.ErrInvalid, fmt.Sprintf(format, args...))
 }
@@ -32,10 +37,10 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 	c := &command.Credential{Name: name, Kind: strings.ToLower(usertext.Trim(r.Kind)), RequesterPays: r.RequesterPays}
 	switch {
 	case !ids.ValidName(name):
-		return nil, invalid("the name of a credential must consist of up to 48 lower-case letters, digits and " +
+		return nil, invalidAt("name", "the name of a credential must consist of up to 48 lower-case letters, digits and "+
 			"hyphens, as in eso-2026")
 	case len(r.Prefixes) == 0 || len(r.Prefixes) > maxPrefixes:
-		return nil, invalid("a credential needs 1 to %d prefixes, such as https://archive.example.org/data/", maxPrefixes)
+		return nil, invalidAt("prefixes", "a credential needs 1 to %d prefixes, such as https://archive.example.org/data/", maxPrefixes)
 	case c.Kind == "" && siteapi.IsS3(usertext.Trim(r.Prefixes[0])):
 		c.Kind = siteapi.CredentialS3
 	case c.Kind == "":
@@ -48,12 +53,12 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 		prefix, err := siteapi.ParsePrefix(usertext.Trim(text))
 		switch {
 		case err != nil:
-			return nil, invalid("prefix %d: %v", i+1, err)
+			return nil, invalidAt("prefixes", "prefix %d: %v", i+1, err)
 		case (prefix.Scheme == "s3") != (c.Kind == siteapi.CredentialS3):
-			return nil, invalid("prefix %d: use the kind s3 for prefixes such as s3://BUCKET/, and the other "+
+			return nil, invalidAt("prefixes", "prefix %d: use the kind s3 for prefixes such as s3://BUCKET/, and the other "+
 				"kinds for https:// prefixes", i+1)
 		case failover.IsUnencrypted(prefix):
-			return nil, invalid("prefix %d must begin with https://, because http is not encrypted", i+1)
+			return nil, invalidAt("prefixes", "prefix %d must begin with https://, because http is not encrypted", i+1)
 		case !slices.Contains(c.Prefixes, prefix.String()):
 			c.Prefixes = append(c.Prefixes, prefix.String())
 		}
@@ -78,7 +83,7 @@ func setServer(c *command.Credential, endpoint, region string) error {
 	case c.Kind != siteapi.CredentialS3 && c.RequesterPays:
 		return invalid(`"requester pays" applies only to keys for S3`)
 	case !regionName.MatchString(region):
-		return invalid("the region must be a name such as eu-west-1")
+		return invalidAt("region", "the region must be a name such as eu-west-1")
 	}
 	if c.Region = region; endpoint == "" {
 		return nil
@@ -88,7 +93,7 @@ func setServer(c *command.Credential, endpoint, region string) error {
 	}
 	u, err := siteapi.ParseURL(endpoint)
 	if err != nil || u.Path != "/" || u.RawQuery != "" {
-		return invalid("the endpoint must be a server's URL without a path, such as https://s3.example.org")
+		return invalidAt("endpoint", "the endpoint must be a server's URL without a path, such as https://s3.example.org")
 	}
 	c.Endpoint = u.Scheme + "://" + u.Host
 	return nil
@@ -104,7 +109,7 @@ func siteNames(given []string) ([]string, error) {
 		names = append(names, name)
 	}
 	if len(names) == 0 {
-		return nil, invalid("choose at least one site that may use the credential; that site's administrators " +
+		return nil, invalidAt("site", "choose at least one site that may use the credential; that site's administrators "+
 			"could read it")
 	}
 	slices.Sort(names)
@@ -161,7 +166,7 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 	default:
 		return s, nil
 	}
-	return s, invalid("%s", problem)
+	return s, invalidAt("secret", "%s", problem)
 }
 
 func hasUnencryptedEndpoint(c *command.Credential) bool {

@@ -129,9 +129,9 @@ func (s *Service) Change(
 		}
 		err = s.setSecret(ctx, p, c, r.CredentialSecret)
 	case r.CredentialSecret != userapi.CredentialSecret{}:
-		err = invalid("the user name, session token and expiry can change only together with the secret")
+		err = invalidAt("secret", "the user name, session token and expiry can change only together with the secret")
 	case r.Sites == nil:
-		err = invalid("nothing to change: give a new secret, or the sites")
+		err = invalidAt("secret", "nothing to change: give a new secret, or the sites")
 	}
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (s *Service) setSecret(
 	c.ExpiresUs = 0
 	if expires := cmp.Or(secret.Expires, expiryOfToken(secret.Secret)); !expires.IsZero() {
 		if !expires.After(s.WallClock()) {
-			return invalid("the secret expired at %s UTC; get a new one from the archive", expires.UTC().Format(time.DateTime))
+			return invalidAt("expires", "the secret expired at %s UTC; get a new one from the archive", expires.UTC().Format(time.DateTime))
 		}
 		c.ExpiresUs = expires.UnixMicro()
 	}

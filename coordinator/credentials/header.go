@@ -24,10 +24,10 @@ func setHeader(c *command.Credential, header string) error {
 	case c.Kind != siteapi.CredentialToken:
 		return invalid("a header can be set only for the kind token")
 	case !headerForm.MatchString(header):
-		return invalid(`the header must be a name such as X-Api-Key, or a name and a scheme as in "Authorization: ` +
+		return invalidAt("header", `the header must be a name such as X-Api-Key, or a name and a scheme as in "Authorization: `+
 			`Token"; do not include the token itself`)
 	case reservedHeader.MatchString(name):
-		return invalid("a token cannot be sent in the header %s, which has another purpose; for a cookie, choose "+
+		return invalidAt("header", "a token cannot be sent in the header %s, which has another purpose; for a cookie, choose "+
 			"the kind cookie", name)
 	case scheme == "":
 		c.Header = name

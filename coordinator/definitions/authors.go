@@ -177,7 +177,8 @@ func (s *Service) SetStatus(ctx context.Context, p auth.Principal, ref, word, re
 	case isUndo:
 		reason = ""
 	case strings.TrimSpace(reason) == "":
-		return fmt.Errorf("%w: give a reason, which the users of the code will read", command.ErrInvalid)
+		err := fmt.Errorf("%w: give a reason, which the users of the code will read", command.ErrInvalid)
+		return &command.FieldError{Field: "reason", Err: err}
 	}
 
 	versions, byOperator := []*state.Definition{found.Record}, s.guard.Stops(p)

@@ -11,6 +11,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
+	"consort/coordinator/command"
 )
 
 // The hidden fields that each POST form of a page gets, unless it has files.
@@ -110,19 +111,10 @@ func onlyLocal(c *fiber.Ctx, address string) string {
 	return address
 }
 
-// FieldError is a mistake in one field of a form.
-type FieldError struct {
-	Field string
-	Err   error
-}
-
-func (e *FieldError) Error() string { return e.Err.Error() }
-func (e *FieldError) Unwrap() error { return e.Err }
-
 // AtField makes the page show an error at a field. A handler only returns it. It is nil if err is nil.
 func AtField(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &FieldError{name, err}
+	return &command.FieldError{Field: name, Err: err}
 }

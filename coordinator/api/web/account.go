@@ -75,10 +75,10 @@ type tokenRow struct {
 	Current          bool // the page was requested with it
 }
 
-func (h *Handlers) getAccount(c *fiber.Ctx) error { return h.sendAccount(c, "", credentialSection{}) }
+func (h *Handlers) getAccount(c *fiber.Ctx) error { return h.sendAccount(c, "", "") }
 
 // sendAccount sends the page, with a new token if there is one, and with the outcome of a form about credentials.
-func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credentialSection) error {
+func (h *Handlers) sendAccount(c *fiber.Ctx, newToken, outcome string) error {
 	p := request.Principal(c)
 	u, err := h.Accounts.Usage(request.Context(c), p, p.Owner())
 	if err != nil {
@@ -220,7 +220,7 @@ func (h *Handlers) postToken(c *fiber.Ctx) error {
 	const longest = 100 * 365
 	days, err := strconv.Atoi(life)
 	if err != nil || days < 1 || days > longest {
-		return httperror.BadRequest(fmt.Sprintf("the number of days must be 1 to %d", longest))
+		return page.AtField("days", httperror.BadRequest(fmt.Sprintf("the number of days must be 1 to %d", longest)))
 	}
 	p := request.Principal(c)
 	token, _, err := h.Accounts.AddToken(request.Context(c), p, accounts.NewToken{
@@ -229,7 +229,7 @@ func (h *Handlers) postToken(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return h.sendAccount(c, token, credentialSection{})
+	return h.sendAccount(c, token, "")
 }
 
 // postRevoke revokes a token, or ends a session.

@@ -39,8 +39,7 @@ func (h *Handlers) postConsent(c *fiber.Ctx) error {
 	if !slices.Contains(h.Origins, origin) {
 		return httperror.BadRequest("the operator has not listed this portal in the server's origins setting")
 	}
-	restarted, err := h.Credentials.AllowPortal(request.Context(c), request.Principal(c), origin,
-		form.TakeAll("credential"))
+	restarted, err := h.allowPortal(c, origin, form)
 	if err != nil {
 		return err
 	}
@@ -49,6 +48,23 @@ func (h *Handlers) postConsent(c *fiber.Ctx) error {
 		done += " Held jobs that were restarted: " + page.Number(int64(restarted)) + "."
 	}
 	return h.sendConsent(c, done)
+}
+
+// allowPortal stores the boxes that the user has changed. It returns how many held jobs were restarted.
+func (h *Handlers) allowPortal(c *fiber.Ctx, origin string, form *request.Form) (int, error) {
+	ctx, user := request.Context(c), request.Principal(c)
+	consents, err := h.Credentials.Consents(ctx, user, origin)
+	if err != nil {
+		return 0, err
+	}
+	var allowed []string
+	for _, consent := range consents {
+		if consent.IsAllowed {
+			allowed = append(allowed, consent.Name)
+		}
+	}
+	allowed, _ = page.NewEdit(form).Words("credential", allowed)
+	return h.Credentials.AllowPortal(ctx, user, origin, allowed)
 }
 
 func (h *Handlers) sendConsent(c *fiber.Ctx, done string) error {

@@ -1,8 +1,6 @@
 package web
 
 import (
-	"errors"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -27,7 +25,6 @@ type credentialSection struct {
 	New        credentialForm
 	Kinds      []credentialKind
 	Done       string // what the last form has changed
-	Problem    string // why it has changed nothing
 }
 
 type credentialRow struct {
@@ -38,14 +35,16 @@ type credentialRow struct {
 	Form    credentialForm
 }
 
-// credentialForm has the fields of a form, as they were sent or as they are stored. It never has a secret.
+// credentialForm has what the forms for a new and for a stored credential share.
 type credentialForm struct {
-	ID                                              string // begins the ids of its fields
-	IsOpen                                          bool
+	ID    string // begins the ids of its fields
+	Sites []siteChoice
+}
+
+// sentCredential has the fields of such a form, without the secret.
+type sentCredential struct {
 	Name, Kind, Prefixes, Endpoint, Region, Expires string
 	Header, Pays                                    string
-	Chosen                                          []string
-	Sites                                           []siteChoice
 }
 
 // siteChoice is a site that a user can give a credential to.
@@ -61,8 +60,8 @@ var credentialKinds = []credentialKind{
 	{siteapi.CredentialPassword, "Name and password"}, {siteapi.CredentialS3, "Keys for S3"},
 }
 
-// credentialSection completes the section, which has the outcome of a form. It is nil for those who have no credentials.
-func (h *Handlers) credentialSection(c *fiber.Ctx, s credentialSection) (*credentialSection, error) {
+// credentialSection returns the section with the outcome of a form. It is nil for those who have no credentials.
+func (h *Handlers) credentialSection(c *fiber.Ctx, done string) (*credentialSection, error) {
 	p := request.Principal(c)
 	if p.Anonymous || h.Guard.Allow(p, auth.ManageCredentials, auth.User(p.Owner())) != nil {
 		return nil, nil
@@ -71,11 +70,12 @@ func (h *Handlers) credentialSection(c *fiber.Ctx, s credentialSection) (*creden
 	if err != nil {
 		return nil, err
 	}
+	s := credentialSection{Done: done}
 	s.URL, s.Kinds, s.New.ID = page.Path(c, "account", "credentials")+"#credentials", credentialKinds, "credential"
 	if len(h.Origins) > 0 {
 		s.ConsentURL = page.Root(c) + userapi.ConsentPath
 	}
-	if s.New.Sites, err = h.siteChoices(p, s.New.Chosen); err != nil {
+	if s.New.Sites, err = h.siteChoices(p, nil); err != nil {
 		return nil, err
 	}
 	for _, stored := range all {
@@ -123,9 +123,8 @@ func (h *Handlers) postCredential(c *fiber.Ctx) error {
 	}
 	var (
 		action string
-		f      = credentialForm{IsOpen: true, Chosen: append([]string{}, form.TakeAll("site")...)}
+		f      sentCredential
 		secret userapi.CredentialSecret
-		s      credentialSection
 	)
 	for name, into := range map[string]*string{
 		"do": &action, "name": &f.Name, "kind": &f.Kind, "prefixes": &f.Prefixes, "endpoint": &f.Endpoint,
@@ -137,32 +136,41 @@ func (h *Handlers) postCredential(c *fiber.Ctx) error {
 		}
 	}
 
-	s.Done, err = h.changeCredential(c, action, f, secret)
-	if errors.Is(err, command.ErrInvalid) || errors.Is(err, command.ErrTooLarge) {
-		s.Problem, err = page.Sentence(httperror.Classify(err).Message), nil
-		if c.Status(http.StatusBadRequest); action == "add" {
-			s.New = f
-		}
-	}
+	done, err := h.changeCredential(c, action, f, secret, form)
 	if err != nil {
 		return err
 	}
-	return h.sendAccount(c, "", s)
+	return h.sendAccount(c, "", done)
 }
 
 // changeCredential does what a form asks for, and returns that as a sentence.
 func (h *Handlers) changeCredential(
-	c *fiber.Ctx, action string, f credentialForm, secret userapi.CredentialSecret,
+	c *fiber.Ctx, action string, f sentCredential, secret userapi.CredentialSecret, form *request.Form,
 ) (done string, err error) {
 	ctx, p, name := request.Context(c), request.Principal(c), strings.TrimSpace(f.Name)
 	if f.Expires != "" {
 		if secret.Expires, err = value.ParseTime(f.Expires); err != nil {
-			return "", httperror.BadRequest("the expiry must be a date such as 2027-03-01")
+			return "", page.AtField("expires", httperror.BadRequest("the expiry must be a date such as 2027-03-01"))
 		}
 	}
+	all, err := h.Credentials.List(ctx, p)
+	if err != nil {
+		return "", err
+	}
+	var stored userapi.Credential
+	if i := slices.IndexFunc(all, func(other userapi.Credential) bool { return other.Name == name }); i >= 0 {
+		stored = all[i]
+	}
+	sites, _ := page.NewEdit(form).Words("site", stored.Sites)
+	sites = append([]string{}, sites...) // nil would keep the stored ones
+
 	var saved *userapi.SavedCredential
 	switch action {
 	case "add":
+		if stored.Name != "" {
+			return "", page.AtField("name", httperror.BadRequest("you already have a credential with this name; renew "+
+				"or remove that one, or choose another name"))
+		}
 		// The form hides the fields of other kinds, but still sends them.
 		if f.Kind != siteapi.CredentialS3 {
 			f.Endpoint, f.Region, f.Pays, secret.SessionToken = "", "", "", ""
@@ -174,11 +182,11 @@ func (h *Handlers) changeCredential(
 			secret.User = ""
 		}
 		saved, err = h.Credentials.Save(ctx, p, name, userapi.SaveCredential{
-			Kind: f.Kind, Prefixes: prefixLines(f.Prefixes), Sites: f.Chosen, Endpoint: f.Endpoint, Region: f.Region,
+			Kind: f.Kind, Prefixes: prefixLines(f.Prefixes), Sites: sites, Endpoint: f.Endpoint, Region: f.Region,
 			CredentialSecret: secret, Header: f.Header, RequesterPays: f.Pays != "",
 		})
 	case "change":
-		saved, err = h.Credentials.Change(ctx, p, name, userapi.ChangeCredential{Sites: f.Chosen, CredentialSecret: secret})
+		saved, err = h.Credentials.Change(ctx, p, name, userapi.ChangeCredential{Sites: sites, CredentialSecret: secret})
 	case "remove":
 		return "The credential " + name + " is removed.", h.Credentials.Delete(ctx, p, name)
 	default:

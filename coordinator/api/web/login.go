@@ -1,8 +1,8 @@
 package web
 
 import (
+	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -10,15 +10,14 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/auth"
 )
 
 // loginPage has the form for user name and password, and the one for an access token.
 type loginPage struct {
 	Action  string
 	Next    string // address of the page to show after the login
-	User    string // that was entered before
-	Problem string // why the last login failed
-	ByToken bool   // the last login was by an access token
+	Problem string // why a login at another server or by an invitation has failed
 	OpenID  []openIDButton
 	Contact []textPart // whom to ask for an account; nil if the operator has named nobody
 	Logout  string     // address that removes a session which has ended; empty if there is none
@@ -82,7 +81,7 @@ func (h *Handlers) postLogin(c *fiber.Ctx) error {
 	}
 	session, err := h.logIn(c, f)
 	if err != nil {
-		return h.sendLoginError(c, f, err)
+		return loginError(c, f, err)
 	}
 
 	page.SetSession(c, session)
@@ -99,26 +98,20 @@ func (h *Handlers) logIn(c *fiber.Ctx, f loginFields) (session string, err error
 	return h.Accounts.LoginByPassword(request.Context(c), f.username, f.password, request.Client(c))
 }
 
-// sendLoginError shows a failed login on the login page. The status is not 401, because browsers would ask for a
-// password in a window of their own.
-func (h *Handlers) sendLoginError(c *fiber.Ctx, f loginFields, err error) error {
-	answer := httperror.Classify(err)
-	if !page.WantsHTML(c) || answer.Status != http.StatusUnauthorized && answer.Status != http.StatusTooManyRequests {
+// loginError puts a failed login at its field. The status is not 401, because browsers would ask for a password in a
+// window of their own.
+func loginError(c *fiber.Ctx, f loginFields, err error) error {
+	if !page.WantsHTML(c) || httperror.Classify(err).Status != http.StatusUnauthorized {
 		return err
 	}
-	p := loginPage{Next: f.next, User: f.username, Problem: page.Sentence(answer.Message), ByToken: f.token != ""}
-	if answer.Status == http.StatusUnauthorized {
-		answer.Status = http.StatusForbidden
-		p.Problem = "The user name or the password is wrong."
-		if p.ByToken {
-			p.Problem = "This token is not valid. Check that you copied all of it."
-		}
+	field, message := "password", "the user name or the password is wrong"
+	if f.token != "" {
+		field, message = "token", "this token is not valid. Check that you copied all of it"
 	}
-	if answer.RetryAfter > 0 {
-		c.Set(fiber.HeaderRetryAfter, strconv.Itoa(int(answer.RetryAfter.Seconds())))
+	if errors.Is(err, auth.ErrDisabled) {
+		message = "your account is disabled. Ask the operator of this server"
 	}
-	c.Status(answer.Status)
-	return h.sendLogin(c, p)
+	return page.AtField(field, &httperror.Error{Status: http.StatusForbidden, Code: "bad-credentials", Message: message})
 }
 
 // localAddress returns an address of this server, or the first page if it is one of another server.

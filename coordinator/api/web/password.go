@@ -17,12 +17,12 @@ import (
 
 // passwordPage is the form with which a user sets or changes a password.
 type passwordPage struct {
-	Action  string
-	Title   string
-	User    string
-	Key     string // of an invitation; empty if the user must know the old password
-	Problem string
-	Changed bool
+	Action     string
+	AccountURL string
+	Title      string
+	User       string
+	Key        string // of an invitation; empty if the user must know the old password
+	Changed    bool
 	// TokensEnded: the access tokens were revoked, too.
 	TokensEnded bool
 	Minimum     int            // characters
@@ -36,9 +36,14 @@ func (h *Handlers) getPassword(c *fiber.Ctx) error {
 // sendPassword completes and sends a page. Without an invitation, the user must be logged in.
 func (h *Handlers) sendPassword(c *fiber.Ctx, p passwordPage) (err error) {
 	p.Action, p.Title, p.Minimum = page.Path(c, "password"), "Change your password", auth.MinPassword
+	p.AccountURL = page.Path(c, "account")
 	if p.Key != "" {
 		p.Title, p.OpenID = "Choose a password", h.openIDButtons(c, "invitation", p.Key)
-		if p.User, err = h.Accounts.Invited(request.Context(c), p.Key); err != nil {
+		p.User, err = h.Accounts.Invited(request.Context(c), p.Key)
+		if errors.Is(err, accounts.ErrInvitation) {
+			return h.sendUsedInvitation(c)
+		}
+		if err != nil {
 			return err
 		}
 	} else if p.User = request.Principal(c).Name; p.User == "" {
@@ -55,29 +60,36 @@ func (h *Handlers) postPassword(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	p := passwordPage{Key: key}
 	if password != again {
-		p.Problem = "The two new passwords differ."
-		c.Status(http.StatusBadRequest)
-		return h.sendPassword(c, p)
+		return page.AtField("again", httperror.BadRequest("the two new passwords differ"))
 	}
 
 	err = h.setPassword(c, key, old, accounts.NewPassword{Password: password, EndTokens: tokens == "end"})
 	switch {
 	case errors.Is(err, auth.ErrBadCredentials):
-		p.Problem = "The old password is wrong. If you have no password yet, ask an operator for a link to set one."
-		c.Status(http.StatusForbidden)
+		return page.AtField("old", &httperror.Error{
+			Status: http.StatusForbidden, Code: "bad-credentials",
+			Message: "the old password is wrong. If you have no password yet, ask an operator for a link to set one",
+		})
 	case errors.Is(err, auth.ErrWeakPassword):
-		p.Problem = page.Sentence(httperror.Classify(err).Message)
-		c.Status(http.StatusBadRequest)
+		return page.AtField("password", err)
+	case errors.Is(err, accounts.ErrInvitation):
+		return h.sendUsedInvitation(c)
 	case err != nil:
 		return err
 	case key != "":
 		return page.SeeOther(c, page.Path(c)+"/")
-	default:
-		p.Changed, p.TokensEnded = true, tokens == "end"
 	}
-	return h.sendPassword(c, p)
+	return h.sendPassword(c, passwordPage{Changed: true, TokensEnded: tokens == "end"})
+}
+
+// sendUsedInvitation sends the login page, because the user may have set the password with this link.
+func (h *Handlers) sendUsedInvitation(c *fiber.Ctx) error {
+	c.Status(http.StatusNotFound)
+	return h.sendLogin(c, loginPage{
+		Problem: "This link was already used or has expired. If you have set your password with it, log in. Otherwise " +
+			"ask an operator for a new link.",
+	})
 }
 
 // setPassword sets the password of an invited user, or changes that of the caller. All sessions end, so that a copy of a

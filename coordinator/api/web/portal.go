@@ -64,7 +64,7 @@ func (h *Handlers) postPortalLogin(c *fiber.Ctx) error {
 	}
 	p, err := h.newPortalPage(c, origin, codes, "")
 	if err == nil && p.Consents != nil {
-		_, err = h.Credentials.AllowPortal(request.Context(c), request.Principal(c), origin, form.TakeAll("credential"))
+		_, err = h.allowPortal(c, origin, form)
 	}
 	if err != nil {
 		return err

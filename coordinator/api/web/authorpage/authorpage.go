@@ -10,10 +10,10 @@ package authorpage
 
 import (
 	"embed"
+	"net/http"
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/definitions"
@@ -67,19 +67,20 @@ func (h *Handlers) send(c *fiber.Ctx, name, title string, content any) error {
 
 // startPage is the first page for authors.
 type startPage struct {
-	Action string
-	Codes  []version
+	Action        string
+	Codes         []version
+	Name, Problem string // of a new code
 
 	Root string // for links to the manual
 }
 
 // getStart lists the codes of the author. With new=<name>, it opens the editor with an example.
 func (h *Handlers) getStart(c *fiber.Ctx) error {
-	if name := c.Query("new"); name != "" {
-		files, err := starter.Files(name)
-		if err != nil {
-			return httperror.BadRequest(err.Error())
-		}
+	p := startPage{Action: page.Path(c, "publish"), Root: page.Root(c), Name: c.Query("new")}
+	if files, err := starter.Files(p.Name); p.Name != "" && err != nil {
+		p.Problem = page.Sentence(err.Error())
+		c.Status(http.StatusBadRequest)
+	} else if p.Name != "" {
 		e, err := newEditor(c, &work{files: definition.NewFiles(files)})
 		if err != nil {
 			return err
@@ -91,7 +92,6 @@ func (h *Handlers) getStart(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	p := startPage{Action: page.Path(c, "publish"), Root: page.Root(c)}
 	for _, d := range own {
 		p.Codes = append(p.Codes, newVersion(c, d.Record))
 	}

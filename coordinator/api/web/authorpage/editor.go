@@ -35,11 +35,13 @@ type work struct {
 	baseFiles map[string]definition.File
 	report    opus.Report // of an import
 
-	spool *definition.Spool
-	meter *meter.Meter
-	do    string   // the button
-	kept  []string // paths of files of base
-	parts int
+	spool            *definition.Spool
+	meter            *meter.Meter
+	do               string   // the button
+	kept             []string // paths of files of base
+	shown, discarded []string // paths of the files that the editor had, and of those that the author has given up
+	mistakes         []string // in single parts, which do not cost the others
+	parts            int
 }
 
 // paths returns definition.toml and the files that it lists. If it cannot be read, it returns all files, so that none
@@ -59,6 +61,32 @@ func (w *work) paths() []string {
 	return paths
 }
 
+// unlisted returns the files that the editor had, but that definition.toml lists no more. They stay in the editor until
+// the author lists or discards them.
+func (w *work) unlisted() (paths []string) {
+	listed := w.paths()
+	for _, path := range w.shown {
+		_, exists := w.files[path]
+		if exists && !slices.Contains(listed, path) && !slices.Contains(w.discarded, path) && !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// addOrNote is add, but a file that is too large is only noted.
+func (w *work) addOrNote(p request.Part) error {
+	err := w.add(p)
+	if errors.Is(err, definition.ErrTooLarge) && w.shown != nil {
+		w.mistakes = append(w.mistakes, page.Sentence(err.Error()))
+		return nil
+	}
+	if p.Name == "opus" || p.Name == "folder" {
+		return page.AtField(p.Name, err)
+	}
+	return err
+}
+
 // add reads one part of the form. A later part replaces the file of an earlier one.
 func (w *work) add(p request.Part) (err error) {
 	if w.parts++; w.parts > 1 && (p.Name == "opus" || w.do == imported) {
@@ -69,22 +97,33 @@ func (w *work) add(p request.Part) (err error) {
 		w.base, err = shortValue(p)
 	case kind == "do":
 		w.do, err = shortValue(p)
+	case kind == "discard":
+		w.discarded = append(w.discarded, path)
 	case kind == "text", kind == "new":
+		w.shown = append(w.shown, path)
 		return w.addText(path, p, kind == "new")
 	case kind == "keep":
-		w.kept = append(w.kept, path)
+		w.kept, w.shown = append(w.kept, path), append(w.shown, path)
 	case p.FileName == "": // no file was chosen
 	case kind == "file":
-		w.files[path], err = w.spool.Add(path, p, definition.SizeLimit(path))
+		return w.addFile(path, p, definition.SizeLimit(path))
 	case kind == "folder":
 		_, path, _ = strings.Cut(p.FileName, "/") // after the name of the folder
 		limit := int64(request.MaxPartsSize)      // the definition may not list the file
 		if path == definition.MainFile {
 			limit = definition.SizeLimit(path)
 		}
-		w.files[path], err = w.spool.Add(path, p, limit)
+		return w.addFile(path, p, limit)
 	case kind == "opus":
 		return w.addOPUS(p)
+	}
+	return err
+}
+
+func (w *work) addFile(path string, r io.Reader, limit int64) error {
+	file, err := w.spool.Add(path, r, limit)
+	if err == nil {
+		w.files[path] = file
 	}
 	return err
 }
@@ -109,8 +148,10 @@ func (w *work) addText(path string, r io.Reader, isNew bool) error {
 		return err
 	}
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) // browsers send all line ends like this
-	w.files[path], err = w.spool.Add(path, bytes.NewReader(text), definition.SizeLimit(path))
-	return err
+	if err := w.addFile(path, bytes.NewReader(text), definition.SizeLimit(path)); err != nil {
+		return errors.Join(err, w.addFile(path, bytes.NewReader(text), maxTypedBytes)) // so that it is shown again
+	}
+	return nil
 }
 
 // imported is the value of work.do after an import.
@@ -149,13 +190,19 @@ type editedFile struct {
 	Path, Text            string
 	Size                  int64
 	Missing, IsText, Kept bool
+	IsUnlisted            bool
 }
 
 func newEditor(c *fiber.Ctx, w *work) (e *editor, err error) {
 	e, shown := &editor{Action: page.Path(c, "publish"), Base: w.base, Warnings: w.report}, 0
-	for _, path := range w.paths() {
+	unlisted := w.unlisted()
+	e.Problems = w.mistakes
+	for _, path := range unlisted {
+		e.Problems = append(e.Problems, "definition.toml does not list "+path+" in files. List it, or discard it below.")
+	}
+	for _, path := range slices.Concat(w.paths(), unlisted) {
 		file, exists := w.files[path]
-		f := editedFile{Path: path, Size: file.Size, Missing: !exists}
+		f := editedFile{Path: path, Size: file.Size, Missing: !exists, IsUnlisted: slices.Contains(unlisted, path)}
 		if exists && shown < maxEditedBytes {
 			if f.Text, f.IsText, err = filediff.Text(file); err != nil {
 				return nil, err
@@ -179,16 +226,20 @@ func (h *Handlers) postEditor(c *fiber.Ctx) error {
 	}
 	defer spool.Close()
 	w := &work{files: map[string]definition.File{}, spool: spool, meter: meter.From(request.Context(c))}
-	if err := request.EachPart(c, w.add); err != nil {
+	if err := request.EachPart(c, w.addOrNote); err != nil {
 		return err
 	}
 
 	if w.base != "" {
 		base, err := h.findOwn(c, w.base)
-		if err != nil {
+		switch {
+		case errors.Is(err, definitions.ErrNotFound): // a draft that is gone; the form has the text of its files
+			w.base = ""
+		case err != nil:
 			return err
+		default:
+			w.baseFiles = h.definitions.Files(base.Record)
 		}
-		w.baseFiles = h.definitions.Files(base.Record)
 	}
 	for _, path := range w.kept {
 		_, isReplaced := w.files[path]
@@ -215,6 +266,8 @@ func (h *Handlers) answer(c *fiber.Ctx, w *work) error {
 	}
 	switch next := map[string]string{"publish": "publish", "wait": "publish", "try": "codes"}[w.do]; {
 	case err != nil:
+	case e.Problems != nil:
+		c.Status(http.StatusUnprocessableEntity)
 	case next == "":
 		err = h.check(c, bundle, e)
 	default:
@@ -240,7 +293,7 @@ func (h *Handlers) answer(c *fiber.Ctx, w *work) error {
 			return err
 		}
 		c.Status(refusal.Status)
-		e.Problems = []string{page.Sentence(refusal.Message)}
+		e.Problems = append(e.Problems, page.Sentence(refusal.Message))
 	}
 	return h.send(c, "editor", "Files of the code", e)
 }

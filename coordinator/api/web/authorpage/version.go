@@ -3,11 +3,13 @@ package authorpage
 import (
 	"archive/zip"
 	"io"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
@@ -216,12 +218,25 @@ func (h *Handlers) postStatus(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	found, err := h.findOwn(c, ref)
+	if err != nil {
+		return err
+	}
+	edit := page.NewEdit(form)
+	reason, _ := edit.Text("reason", found.Record.StatusReason)
 	field := func(name string) string { return strings.Join(form.TakeAll(name), " ") }
+	if shown, now := field("was.status"), found.Record.StatusWord(); shown != "" && shown != now {
+		return &httperror.Error{Status: http.StatusConflict, Code: "conflict", Message: "nothing was changed, because " +
+			"the status of this version has changed meanwhile; it is now: " + now}
+	}
+	if err := edit.Err(); err != nil {
+		return err
+	}
 	changed := ref
 	if field("all") != "" {
 		changed, _, _ = strings.Cut(ref, "@")
 	}
-	err = h.definitions.SetStatus(request.Context(c), request.Principal(c), changed, field("status"), field("reason"))
+	err = h.definitions.SetStatus(request.Context(c), request.Principal(c), changed, field("status"), reason)
 	if err != nil {
 		return err
 	}
