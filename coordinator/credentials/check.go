@@ -40,7 +40,8 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 		return nil, invalidAt("name", "the name of a credential must consist of up to 48 lower-case letters, digits and "+
 			"hyphens, as in eso-2026")
 	case len(r.Prefixes) == 0 || len(r.Prefixes) > maxPrefixes:
-		return nil, invalidAt("prefixes", "a credential needs 1 to %d prefixes, such as https://archive.example.org/data/", maxPrefixes)
+		return nil, invalidAt("prefixes", "a credential needs 1 to %d prefixes, such as https://archive.example.org/data/",
+			maxPrefixes)
 	case c.Kind == "" && siteapi.IsS3(usertext.Trim(r.Prefixes[0])):
 		c.Kind = siteapi.CredentialS3
 	case c.Kind == "":

@@ -159,7 +159,8 @@ func (s *Service) setSecret(
 	c.ExpiresUs = 0
 	if expires := cmp.Or(secret.Expires, expiryOfToken(secret.Secret)); !expires.IsZero() {
 		if !expires.After(s.WallClock()) {
-			return invalidAt("expires", "the secret expired at %s UTC; get a new one from the archive", expires.UTC().Format(time.DateTime))
+			return invalidAt("expires", "the secret expired at %s UTC; get a new one from the archive",
+				expires.UTC().Format(time.DateTime))
 		}
 		c.ExpiresUs = expires.UnixMicro()
 	}

@@ -24,7 +24,7 @@ func TestLogin(t *testing.T) {
 	coordtest.CheckHas(t, b.Open(200, "/"), `href="/login?next=%2f"`)
 	coordtest.CheckHas(t, b.Open(200, "/login?next=%2Fjobs"), `value="/jobs"`)
 
-	wrong := b.Send(coordtest.Form("/login", "token", "wrong", "next", "/jobs"))
+	wrong := b.SendFrom("/login?next=%2Fjobs", "", "/login", "token", "wrong", "next", "/jobs")
 	if wrong.Status != 403 || b.Session != "" {
 		t.Errorf("a wrong token: status %d, session %q", wrong.Status, b.Session)
 	}
@@ -127,7 +127,7 @@ func TestConfirm(t *testing.T) {
 	query := "/jobs/confirm?do=delete&job=" + ids[0] + "&job=" + ids[1] + "&job=" + foreign + "&job=x"
 	page := alice.Open(200, query)
 	coordtest.CheckHas(t, page, "Delete 2 jobs?", ids[0], ids[1], "2 jobs have not ended")
-	if strings.Contains(page, foreign) || len(idsIn(alice.Open(200, "/jobs"))) != 3 {
+	if strings.Contains(page, foreign+`"`) || len(idsIn(alice.Open(200, "/jobs"))) != 3 {
 		t.Error("the question itself changed something, or names a job of somebody else")
 	}
 

@@ -64,10 +64,10 @@ func (w *work) paths() []string {
 // unlisted returns the files that the editor had, but that definition.toml lists no more. They stay in the editor until
 // the author lists or discards them.
 func (w *work) unlisted() (paths []string) {
-	listed := w.paths()
+	settled := slices.Concat(w.paths(), w.discarded)
 	for _, path := range w.shown {
-		_, exists := w.files[path]
-		if exists && !slices.Contains(listed, path) && !slices.Contains(w.discarded, path) && !slices.Contains(paths, path) {
+		if _, exists := w.files[path]; exists && !slices.Contains(settled, path) {
+			settled = append(settled, path)
 			paths = append(paths, path)
 		}
 	}

@@ -348,20 +348,10 @@ func TestRunAgainWithSomeFiles(t *testing.T) {
 func TestFormRights(t *testing.T) {
 	n := coordtest.New(t, func(c *coordinator.Config) { c.Auth.Anonymous = false })
 	b := newBrowser(t, n)
-	for _, r := range []coordtest.Request{
-		{Method: "GET", Path: "/codes/probe"}, coordtest.Form("/codes/probe"), coordtest.Form("/codes/probe/preview"),
-	} {
-		if a := b.Send(r); a.Status != 303 || !strings.HasPrefix(a.Header.Get("Location"), "/login") {
-			t.Errorf("%s %s: status %d", r.Method, r.Path, a.Status)
-		}
-	}
-	for from, want := range map[string]string{
-		n.URL + "/codes/probe?count=3": "/login?next=%2Fcodes%2Fprobe%3Fcount%3D3", "http://other.example/x": "/login",
-	} {
-		r := coordtest.Form("/codes/probe")
-		r.Header = http.Header{"Accept": {"text/html"}, "Referer": {from}}
-		if next := n.Do(r).Header.Get("Location"); next != want {
-			t.Errorf("a form of %s leads to %s, want %s", from, next, want)
+	b.Open(303, "/codes/probe")
+	for _, path := range []string{"/codes/probe", "/codes/probe/preview"} {
+		if a := b.Send(coordtest.Form(path)); a.Status != 403 || !strings.Contains(a.Text(), "Log in in a new tab") {
+			t.Errorf("%s: got the status %d, want 403 and a link to the login", path, a.Status)
 		}
 	}
 }
