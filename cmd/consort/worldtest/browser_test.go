@@ -47,7 +47,8 @@ func TestBrowser(t *testing.T) {
 
 	listed, unlisted := httptest.NewUnstartedServer(nil), httptest.NewUnstartedServer(nil)
 	origins := fmt.Sprintf("origins = ['http://%s']", listed.Listener.Addr())
-	open, guarded := newDev(t, "", "testdata/browser"), newStandalone(t, "", "", origins, openIDConfig(t, node, folder))
+	const hooks = "webhook_networks = ['127.0.0.0/8']"
+	open, guarded := newDev(t, "", "testdata/browser"), newStandalone(t, "", "", origins, hooks, openIDConfig(t, node, folder))
 	servePortal(t, listed, guarded.url)
 	servePortal(t, unlisted, guarded.url)
 	tokens, err := json.Marshal(map[string]string{"alice": aliceToken, "bob": bobToken, "operator": operatorToken})
