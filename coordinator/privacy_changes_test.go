@@ -35,6 +35,7 @@ var changes = map[route][]string{
 	{"POST", "/api/v1/provenance/retractions"}:           {`{"entity":"ent:JOB.r.answer","reason":"stolen"}`},
 	{"POST", "/api/v1/provenance/study/keep"}:            {`{"id":"JOB","until":"2100-01-01T00:00:00Z"}`},
 	{"POST", "/api/v1/provenance/study/files"}:           {`{"files":[{"job":"JOB","sha256":"","size":1}]}`},
+	{"POST", "/api/v1/provenance/lost-history"}:          {`{"jobs":["JOB"]}`, `{"sweep":"NAME:MARK-sweep"}`},
 	{"POST", "/cite/:id"}:                                {"days=300"},
 	{"POST", "/api/v1/jobs/delete"}:                      {`{"jobs":["JOB"]}`},
 	{"POST", "/api/v1/cluster/invitations"}:              {"{}"},

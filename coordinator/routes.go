@@ -125,7 +125,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	lists, err := web.New(web.Config{
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Guard: guard, Feeds: feeds, OpenID: s.providers, Logger: s.cfg.Logger.With("part", "pages"),
-		Uploads: s.resumable,
+		Uploads: s.resumable, Studies: s.studies(guard),
 		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, Contact: s.cfg.Web.Contact, PublicCodes: s.cfg.Web.showsCodes(),
 		Credentials: s.credentials(guard),
 	})
@@ -141,7 +141,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	job, err := jobpage.New(jobpage.Config{
 		Jobs: s.jobs, Sites: s.sites, Scheduler: s.scheduler, Provenance: s.Provenance, Guard: guard, Feeds: feeds,
-		Studies: s.studies(guard), Running: s.running,
+		Studies: s.studies(guard), Running: s.running, Definitions: s.definitions, PublicCodes: s.cfg.Web.showsCodes(),
 		Sweeps: s.sweeps, LinkKey: s.secret.Key("links"), Logger: s.cfg.Logger.With("part", "pages"),
 	})
 	if err != nil {
@@ -149,7 +149,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	sweep, err := sweeppage.New(sweeppage.Config{
 		Sweeps: s.sweeps, Jobs: s.jobs, Guard: guard, Feeds: feeds, LinkKey: s.secret.Key("links to tables"),
-		Definitions: s.definitions,
+		Definitions: s.definitions, Studies: s.studies(guard),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a sweep: %w", err)

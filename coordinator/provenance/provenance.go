@@ -6,6 +6,7 @@
 //   - traversal.go: how relations are followed from job to job, and the limits of that
 //   - project.go: the files that a script has read, as its inputs; project_uses.go: the scripts that have read a file
 //   - retract.go: retractions, and what they change in documents; impact.go: the jobs that used a retracted file
+//   - dependents.go: the jobs that lose their history if other jobs are deleted
 //   - verify.go: checks of files and hashes; verify_fragments.go: checks of what sites signed
 //   - diff.go: comparison of two jobs
 //   - find.go: searches for jobs and files

@@ -100,6 +100,16 @@ func (v *View) listedSweeps(prefix, start key, limit int) (found []*Sweep, err e
 
 func lastID(k []byte) string { return string(k[len(k)-ids.JobLen:]) }
 
+// JobsOfSweep returns the ids of all jobs of a sweep, also of those that retries have replaced.
+func (v *View) JobsOfSweep(id string) (jobs []string, err error) {
+	prefix := prefixSweepJobs(id)
+	err = v.forEach(prefix, prefix, func(item *badger.Item) (bool, error) {
+		jobs = append(jobs, lastID(item.Key()))
+		return true, nil
+	})
+	return jobs, err
+}
+
 // SweepRows returns the records of all rows of a sweep that have one, in their order.
 func (v *View) SweepRows(id string) ([]*SweepRow, error) { return readAll[SweepRow](v, prefixRows(id)) }
 

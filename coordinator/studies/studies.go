@@ -8,6 +8,7 @@
 //	files.go   the content of the files that records name
 //	keep.go    keeps these files longer
 //	graph.go   the steps in pictures and trees
+//	deletion.go the later steps that lose their history by a deletion
 package studies
 
 import (

@@ -64,7 +64,7 @@ func (a *App) acceptFilters(cmd *cobra.Command, f *jobFilter) {
 // acceptConfirmedFilters is acceptFilters for a command that changes jobs.
 func (a *App) acceptConfirmedFilters(cmd *cobra.Command, f *jobFilter) {
 	a.acceptFilters(cmd, f)
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "with filters: do not ask for a confirmation")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for a confirmation")
 }
 
 func (f *jobFilter) isSet() (set bool) {
@@ -121,6 +121,8 @@ type jobSelection struct {
 	verb    string // such as "delete" or "wait for"
 	confirm bool
 	skip    func(userapi.Summary) bool // jobs that a filter does not select; may be nil
+	// warn says what else the command does to the user's work, and reports whether there is something. It may be nil.
+	warn func([]userapi.Summary) (bool, error)
 }
 
 // selectJobs returns the jobs with some ids, or those of the filters, which it shows first. After --dry-run it returns
@@ -129,8 +131,8 @@ func (a *App) selectJobs(
 	cmd *cobra.Command, c *userapi.Client, f *jobFilter, ids []string, s jobSelection,
 ) (jobs []userapi.Summary, err error) {
 	if !f.isSet() {
-		if jobs, err = a.findJobs(cmd.Context(), c, ids); err != nil || !f.dryRun {
-			return jobs, err
+		if jobs, err = a.findJobs(cmd.Context(), c, ids); err != nil {
+			return nil, err
 		}
 	} else if jobs, err = f.find(cmd, c); err != nil {
 		return nil, err
@@ -144,12 +146,26 @@ func (a *App) selectJobs(
 
 	if f.dryRun {
 		a.notify("Without --dry-run, this would %s %s.", s.verb, study.Count(len(jobs), "job"))
-		return nil, a.printJobs(jobs, f.query.Owner != "")
+		err = a.printJobs(jobs, f.query.Owner != "")
+	} else if f.isSet() {
+		err = a.announce(f, jobs, s)
 	}
-	return jobs, a.announce(f, jobs, s)
+	hasWarned := false
+	if err == nil && s.warn != nil {
+		hasWarned, err = s.warn(jobs)
+	}
+	if err != nil || f.dryRun || len(jobs) == 0 {
+		return nil, err
+	}
+
+	needsAnswer := f.isSet() && s.confirm || hasWarned && a.wasTyped()
+	if needsAnswer && !f.yes {
+		return jobs, a.confirm("Continue? [y/N] ")
+	}
+	return jobs, nil
 }
 
-// announce shows on standard error what a command will do, and asks if it changes jobs.
+// announce shows on standard error what a command will do with the jobs of its filters.
 func (a *App) announce(f *jobFilter, jobs []userapi.Summary, s jobSelection) error {
 	asks := s.confirm && !f.yes
 	if len(jobs) == 0 || a.quiet && !asks {
@@ -161,9 +177,6 @@ func (a *App) announce(f *jobFilter, jobs []userapi.Summary, s jobSelection) err
 		return err
 	}
 	messages.notify("This will %s %s.", s.verb, study.Count(len(jobs), "job"))
-	if asks {
-		return a.confirm("Continue? [y/N] ")
-	}
 	return nil
 }
 

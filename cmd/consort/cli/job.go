@@ -452,20 +452,20 @@ func (a *App) jobDeleteCommand() *cobra.Command {
 	cmd := command("rm ID...", "Delete jobs with their files",
 		`Delete jobs with their inputs, results and logs. Running jobs are stopped. This cannot be undone.
 
-A job's provenance is deleted too, except for the part that the results of other jobs depend on.`,
+A job's provenance is deleted too, so later results that were made from it lose a part of their history. The command
+lists them first. If you have typed the command, it then asks for a confirmation. With filters, it always asks.`,
 		"  consort job rm j01ke5nz\n  consort job rm --phase ERROR --before 30d", f.idsOrFilters, nil)
 	cmd.RunE = a.connected(func(ctx context.Context, c *userapi.Client, args []string) error {
-		jobs, err := a.selectJobs(cmd, c, &f, args, jobSelection{verb: "delete", confirm: true})
+		warn := func(jobs []userapi.Summary) (bool, error) {
+			return a.warnOfLostHistory(ctx, c, userapi.Deletion{Jobs: sortedIDs(jobs)})
+		}
+		jobs, err := a.selectJobs(cmd, c, &f, args, jobSelection{verb: "delete", confirm: true, warn: warn})
 		if err != nil {
 			a.notify("No job was deleted.")
 			return err
 		}
-		var found []string
-		for _, job := range jobs {
-			found = append(found, job.ID)
-		}
-		slices.Sort(found)
-		for part := range slices.Chunk(slices.Compact(found), userapi.MaxDeletedJobs) {
+		found := sortedIDs(jobs)
+		for part := range slices.Chunk(found, userapi.MaxDeletedJobs) {
 			if err := c.DeleteJobs(ctx, part); err != nil {
 				return err
 			}
@@ -479,4 +479,13 @@ A job's provenance is deleted too, except for the part that the results of other
 	cmd.Aliases = []string{"delete"}
 	a.acceptConfirmedFilters(cmd, &f)
 	return cmd
+}
+
+// sortedIDs returns the id of each job once.
+func sortedIDs(jobs []userapi.Summary) (ids []string) {
+	for _, job := range jobs {
+		ids = append(ids, job.ID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }

@@ -274,10 +274,27 @@ func (a *App) reportSweep(ctx context.Context, c *userapi.Client, name string, t
 }
 
 func (a *App) sweepRemoveCommand() *cobra.Command {
+	var yes, dryRun bool
 	cmd := a.sweepAction("rm NAME", "Delete a sweep and its jobs",
 		`Delete a sweep with all its jobs, their values and their files. Running jobs are aborted. This cannot be undone.
-Jobs that have used its results keep their own copies of those results.`,
+
+Jobs that have used its results keep their own copies of those results, but lose a part of their history. The command
+lists them first. If you have typed the command, it then asks for a confirmation.`,
 		"  consort sweep rm scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
+			hasWarned, err := a.warnOfLostHistory(ctx, c, userapi.Deletion{Sweep: args[0]})
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				a.notify("Without --dry-run, this would delete the sweep %s and its jobs.", args[0])
+				return nil
+			}
+			if hasWarned && !yes && a.wasTyped() {
+				if err := a.confirm("Continue? [y/N] "); err != nil {
+					return err
+				}
+			}
+
 			s, lookupErr := c.Sweep(ctx, args[0]) // the deletion reports what matters
 			if err := c.DeleteSweep(ctx, args[0]); err != nil {
 				return err
@@ -289,6 +306,8 @@ Jobs that have used its results keep their own copies of those results.`,
 			return nil
 		})
 	cmd.Aliases = []string{"delete"}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for a confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only list the later results that would lose their history")
 	return cmd
 }
 

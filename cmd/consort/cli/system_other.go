@@ -25,3 +25,6 @@ func createSpool() (*os.File, error) {
 
 // detachedProcess describes a child that gets no signal of this process's terminal or group.
 func detachedProcess() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+
+// leadsProcessGroup is true for a command of an interactive shell. The commands of a script stay in the script's group.
+func leadsProcessGroup() bool { return syscall.Getpgrp() == os.Getpid() }

@@ -27,3 +27,6 @@ func createSpool() (*os.File, error) {
 func detachedProcess() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
 }
+
+// leadsProcessGroup is false, because Windows does not tell a typed command from one of a script.
+func leadsProcessGroup() bool { return false }

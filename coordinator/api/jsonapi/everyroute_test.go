@@ -100,6 +100,7 @@ func (c *contract) useProvenance(first userapi.Job) {
 	} {
 		c.call(200, "GET /provenance/"+path, "")
 	}
+	c.call(200, "POST /provenance/lost-history", `{"jobs":["`+first.ID+`"]}`)
 	c.call(200, "POST /provenance/study/keep", `{"id":"`+second+`","until":"2100-01-01T00:00:00Z"}`)
 	c.call(200, "POST /provenance/study/files",
 		fmt.Sprintf(`{"files":[{"job":%q,"sha256":%q,"size":%d}]}`, first.ID, first.Results[0].SHA256, first.Results[0].Size))

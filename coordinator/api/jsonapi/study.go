@@ -39,7 +39,25 @@ func (h *Handlers) studyRoutes() []*route.Route {
 		route.New("POST /provenance/study/keep", "keepStudy", h.keepStudy, "Keep the files of a result and its "+
 			"upstream jobs longer").
 			Takes(userapi.KeepStudy{}).Gives(userapi.KeptStudy{}),
+		route.New("POST /provenance/lost-history", "findLostHistory", h.findLostHistory, "List the later results that "+
+			"would lose their history by a deletion").
+			Note("Nothing is deleted.").Takes(userapi.Deletion{}).Gives(userapi.LostHistory{}),
 	}
+}
+
+func (h *Handlers) findLostHistory(c *fiber.Ctx) error {
+	const bytesPerJob = 40
+	var d userapi.Deletion
+	if err := request.JSON(c, bytesPerJob*userapi.MaxCheckedJobs, &d); err != nil {
+		return err
+	}
+	ctx, stop := request.ClientContext(c)
+	defer stop()
+	lost, err := h.Studies.LostHistory(ctx, request.Principal(c), d)
+	if err != nil {
+		return err
+	}
+	return c.JSON(lost)
 }
 
 func (h *Handlers) openStudy(c *fiber.Ctx) (*studies.Study, error) {

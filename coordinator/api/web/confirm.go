@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -30,7 +30,8 @@ type confirmPage struct {
 	Action   string
 	Back     string
 	Button   string
-	Failed   []string // jobs that could not be changed, with the reason
+	Report   []string          // what the last answer has done, if not all that it should
+	Lost     *page.LostHistory // of a deletion
 }
 
 // getConfirm shows which jobs will be aborted or deleted.
@@ -49,65 +50,76 @@ func (h *Handlers) getConfirm(c *fiber.Ctx) error {
 			ids = append(ids, value)
 		}
 	}
+	if err := checkSelection(do, ids); err != nil {
+		return err
+	}
 	return h.sendConfirm(c, do, ids, nil)
 }
 
-func (h *Handlers) sendConfirm(c *fiber.Ctx, do string, ids []string, failed []string) error {
+func checkSelection(do string, ids []string) error {
 	if do != "abort" && do != "delete" {
 		return httperror.BadRequest("choose what to do with the jobs: abort or delete")
 	}
 	if len(ids) > maxSelected {
 		return httperror.BadRequest(fmt.Sprintf("at most %d jobs can be changed at once", maxSelected))
 	}
+	return nil
+}
 
-	l := h.newJobList(c, filters{})
-	p := confirmPage{Do: do, Action: l.path("jobs", "confirm"), Back: l.path("jobs"), Failed: failed}
-	var list []*state.Job
-	active := 0
-	for _, id := range ids {
-		j, err := h.changeable(request.Context(c), l.user, id)
-		if errors.Is(err, errNotChangeable) {
-			continue // deleted meanwhile
-		}
-		if err != nil {
-			return err
-		}
-		ended := uws.Phase(j.Phase).Final()
-		if !ended {
-			active++
-		} else if do == "abort" {
-			continue
-		}
-		list = append(list, j)
+// sendConfirm asks about some jobs. report is what an earlier answer has done, or nil.
+func (h *Handlers) sendConfirm(c *fiber.Ctx, do string, ids []string, report []string) error {
+	ctx, l := request.Context(c), h.newJobList(c, filters{})
+	list, err := h.changeableJobs(ctx, l.user, ids)
+	if err != nil {
+		return err
 	}
-	var err error
+	active := slices.DeleteFunc(slices.Clone(list), hasEnded)
+	if do == "abort" {
+		list = active
+	}
+
+	p := confirmPage{Do: do, Action: l.path("jobs", "confirm"), Back: l.path("jobs"), Report: report}
 	if p.Rows, err = l.rows(list); err != nil {
 		return err
 	}
-	p.setTexts(active)
+	p.setTexts(len(ids), len(active))
 	if len(p.Rows) == 1 {
 		p.Back = p.Rows[0].URL
+	}
+	if do == "delete" && len(list) > 0 {
+		lost, err := h.Studies.LostHistory(ctx, l.user, userapi.Deletion{Jobs: jobIDs(list)})
+		if err != nil {
+			return err
+		}
+		p.Lost = &page.LostHistory{LostHistory: lost, Root: page.Root(c)}
 	}
 	return h.pages.Send(c, "confirm", page.Page{Title: p.Title, Section: "jobs", Content: p})
 }
 
-// errNotChangeable is returned for jobs that do not exist or belong to somebody else.
-var errNotChangeable = errors.New("there is no such job")
-
-func (h *Handlers) changeable(ctx context.Context, user auth.Principal, id string) (*state.Job, error) {
-	j, err := h.Jobs.Head(ctx, user, "", id)
-	if err == nil {
-		err = h.Guard.Allow(user, auth.ChangeJob, auth.Job(j))
+// changeableJobs returns the jobs with some ids, without those that do not exist or belong to somebody else.
+func (h *Handlers) changeableJobs(ctx context.Context, user auth.Principal, ids []string) ([]*state.Job, error) {
+	var list []*state.Job
+	for _, id := range ids {
+		j, err := h.Jobs.Head(ctx, user, "", id)
+		if err == nil {
+			err = h.Guard.Allow(user, auth.ChangeJob, auth.Job(j))
+		}
+		if err == nil {
+			list = append(list, j)
+		} else if status := httperror.Classify(err).Status; status != http.StatusNotFound && status != http.StatusForbidden {
+			return nil, err
+		}
 	}
-	if f := httperror.Classify(err); err != nil && (f.Status == http.StatusNotFound || f.Status == http.StatusForbidden) {
-		return nil, errNotChangeable
-	}
-	return j, err
+	return list, nil
 }
 
-func (p *confirmPage) setTexts(active int) {
+func (p *confirmPage) setTexts(selected, active int) {
 	n := countJobs(len(p.Rows))
 	switch {
+	case len(p.Rows) == 0 && p.Report != nil:
+		p.Title = "What was done"
+	case selected == 0:
+		p.Title, p.Text = "Nothing to "+p.Do, "Select jobs in the list first."
 	case len(p.Rows) == 0:
 		p.Title, p.Text = "Nothing to "+p.Do, "None of the selected jobs can be changed any more."
 	case p.Do == "abort":
@@ -120,6 +132,9 @@ func (p *confirmPage) setTexts(active int) {
 		if active > 0 {
 			p.Text = fmt.Sprintf("%s not ended and will be aborted first. ", jobsHave(active)) + p.Text
 		}
+	}
+	if leftOut := selected - len(p.Rows); leftOut > 0 && len(p.Rows) > 0 {
+		p.Text += " Left out, because you cannot " + p.Do + " them: " + countJobs(leftOut) + "."
 	}
 }
 
@@ -137,7 +152,31 @@ func jobsHave(n int) string {
 	return fmt.Sprintf("%d jobs have", n)
 }
 
-// postConfirm aborts or deletes the jobs that the user has confirmed.
+// outcome is what a request has done with its jobs.
+type outcome struct {
+	done    int
+	ended   int      // before they could be aborted
+	missing int      // deleted already, or not the user's
+	left    []string // ids of the jobs that an error has affected
+	errors  []string
+}
+
+// report describes the outcome in sentences.
+func (o *outcome) report(do string) []string {
+	done := map[string]string{"abort": "aborted", "delete": "deleted"}[do]
+	all := o.done + o.ended + o.missing + len(o.left)
+	lines := []string{fmt.Sprintf("You have %s %d of %s.", done, o.done, countJobs(all))}
+	if o.ended > 0 {
+		lines = append(lines, jobsHave(o.ended)+" already ended.")
+	}
+	if o.missing > 0 {
+		lines = append(lines, "Already deleted, or not yours: "+countJobs(o.missing)+".")
+	}
+	return append(lines, o.errors...)
+}
+
+// postConfirm aborts or deletes the jobs that the user has confirmed. Unless that works for all of them, it answers with
+// what was done, and asks again about the jobs that are left.
 func (h *Handlers) postConfirm(c *fiber.Ctx) error {
 	form, err := request.ParseForm(c, request.Limits{Form: 64 << 10, Value: 1 << 10}, nil)
 	if err != nil {
@@ -148,32 +187,68 @@ func (h *Handlers) postConfirm(c *fiber.Ctx) error {
 		return err
 	}
 	ids := form.TakeAll("job")
-	if len(ids) > maxSelected || (do != "abort" && do != "delete") {
-		return h.sendConfirm(c, do, ids, nil) // explains what is wrong
+	if err := checkSelection(do, ids); err != nil {
+		return err
 	}
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 
 	ctx, user := request.Context(c), request.Principal(c)
-	ids = slices.DeleteFunc(ids, func(id string) bool {
-		_, err := h.changeable(ctx, user, id)
-		return errors.Is(err, errNotChangeable) // the same form was sent twice
-	})
-	var failed, left []string
+	list, err := h.changeableJobs(ctx, user, ids)
+	if err != nil {
+		return err
+	}
+	o := &outcome{missing: len(ids) - len(list)}
 	if do == "delete" {
-		if _, err := h.Jobs.DeleteMany(ctx, user, ids); err != nil {
-			failed, left = []string{httperror.Classify(err).Message}, ids
-		}
+		h.deleteJobs(ctx, user, list, o)
 	} else {
-		for _, id := range ids {
-			if err := h.Jobs.Abort(ctx, user, "", id); err != nil {
-				failed, left = append(failed, id+": "+httperror.Classify(err).Message), append(left, id)
-			}
-		}
+		h.abortJobs(ctx, user, list, o)
 	}
-	if len(failed) > 0 {
-		return h.sendConfirm(c, do, left, failed)
-	}
-	if len(ids) == 1 && do == "abort" {
+
+	switch {
+	case o.done < len(ids):
+		return h.sendConfirm(c, do, o.left, o.report(do))
+	case len(ids) == 1 && do == "abort":
 		return page.SeeOther(c, page.Path(c, "jobs", ids[0]))
 	}
 	return page.SeeOther(c, page.Path(c, "jobs"))
+}
+
+func (h *Handlers) deleteJobs(ctx context.Context, user auth.Principal, list []*state.Job, o *outcome) {
+	ids := jobIDs(list)
+	deleted, err := h.Jobs.DeleteMany(ctx, user, ids)
+	o.done = len(deleted)
+	if err == nil {
+		o.missing += len(ids) - len(deleted)
+		return
+	}
+	o.left = slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(deleted, id) })
+	o.errors = []string{"The deletion of " + countJobs(len(o.left)) + " is not confirmed: " + httperror.Classify(err).Message}
+}
+
+func (h *Handlers) abortJobs(ctx context.Context, user auth.Principal, list []*state.Job, o *outcome) {
+	for _, before := range list {
+		var after *state.Job
+		err := h.Jobs.Abort(ctx, user, "", before.Id)
+		if err == nil {
+			after, err = h.Jobs.Head(ctx, user, "", before.Id)
+		}
+		switch {
+		case err != nil:
+			o.left = append(o.left, before.Id)
+			o.errors = append(o.errors, "The abort of "+before.Id+" is not confirmed: "+httperror.Classify(err).Message)
+		case hasEnded(before) || uws.Phase(after.Phase) != uws.Aborted:
+			o.ended++
+		default:
+			o.done++
+		}
+	}
+}
+
+func hasEnded(j *state.Job) bool { return uws.Phase(j.Phase).Final() }
+
+func jobIDs(list []*state.Job) (ids []string) {
+	for _, j := range list {
+		ids = append(ids, j.Id)
+	}
+	return ids
 }

@@ -39,6 +39,7 @@ import (
 	"consort/coordinator/openid"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/studies"
 	"consort/coordinator/uploads"
 	"consort/shared/userapi"
 )
@@ -51,6 +52,7 @@ type Config struct {
 	Accounts    *accounts.Service
 	Credentials *credentials.Service
 	Jobs        *jobs.Service
+	Studies     *studies.Service
 	Uploads     *uploads.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service

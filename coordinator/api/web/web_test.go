@@ -131,8 +131,10 @@ func TestConfirm(t *testing.T) {
 		t.Error("the question itself changed something, or names a job of somebody else")
 	}
 
-	alice.Submit("/jobs/confirm", "do", "delete", "job", ids[0], "job", ids[1], "job", foreign)
-	alice.Submit("/jobs/confirm", "do", "delete", "job", ids[0], "job", ids[1]) // "back", and again
+	coordtest.CheckHas(t, page, "Left out, because you cannot delete them: 2 jobs.")
+	alice.Submit("/jobs/confirm", "do", "delete", "job", ids[0])
+	report := alice.Send(coordtest.Form("/jobs/confirm", "do", "delete", "job", ids[0], "job", ids[1], "job", foreign))
+	coordtest.CheckHas(t, report.Text(), "You have deleted 1 of 3 jobs.", "Already deleted, or not yours: 2 jobs.")
 	if left := idsIn(alice.Open(200, "/jobs")); len(left) != 1 || left[0] != ids[2] {
 		t.Errorf("left are %v, want %s", left, ids[2])
 	}
@@ -145,6 +147,9 @@ func TestConfirm(t *testing.T) {
 	}
 	coordtest.CheckHas(t, alice.Open(200, "/jobs?phase=aborted"), ids[2])
 	coordtest.CheckHas(t, alice.Open(200, "/jobs/confirm?do=abort&job="+ids[2]), "Nothing to abort")
+	waiting := coordtest.JobID(alice.Submit("/rest/probe"))
+	report = alice.Send(coordtest.Form("/jobs/confirm", "do", "abort", "job", ids[2], "job", waiting))
+	coordtest.CheckHas(t, report.Text(), "You have aborted 1 of 2 jobs.", "1 job has already ended.")
 	alice.Open(400, "/jobs/confirm?do=burn&job="+ids[2])
 }
 

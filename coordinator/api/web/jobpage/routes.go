@@ -15,6 +15,8 @@
 //	share.go     who else can read the job; sharedresults.go has the addresses for programs
 //	facts.go     parameters, inputs and numbers
 //	lineage.go   what the inputs came from, and who used the results
+//	reachable.go the addresses of other pages, if the reader can open them
+//	nextcodes.go the codes that can use a result
 //	cite.go      the steps behind it, and the page to cite and keep them
 //
 // jobpage.go joins them and keeps them up to date.
@@ -30,6 +32,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
+	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/running"
@@ -55,6 +58,9 @@ type Config struct {
 	Logger     *slog.Logger
 	Studies    *studies.Service
 	Running    *running.Service
+
+	Definitions *definitions.Service
+	PublicCodes bool // those who must log in to run a code can read its description
 }
 
 // Handlers answers the requests.

@@ -51,6 +51,8 @@ type changePage struct {
 	Fields                    []retryField
 
 	WhyNot string // the page cannot make this change
+
+	Lost *page.LostHistory // of a deletion
 }
 
 // reader is a user or group with which a sweep is shared. The field with its name ends that.
@@ -111,6 +113,13 @@ func (v *sweepView) sendChange(c *fiber.Ctx, name string, typed *request.Form, r
 		Do: name, Title: strings.ToUpper(name[:1]) + name[1:] + " " + v.Record.Name, Name: v.Record.Name,
 		Progress: page.SweepProgress(v.Record), Action: v.below(name), Back: v.home(), Problems: problemTexts(refusal),
 		Dependents: v.neighbours(dependents), KeptUntil: v.View().Destruction,
+	}
+	if name == "delete" {
+		lost, err := v.Studies.LostHistory(request.Context(c), v.user, userapi.Deletion{Sweep: v.Record.Id})
+		if err != nil {
+			return err
+		}
+		p.Lost = &page.LostHistory{LostHistory: lost, Root: page.Root(c)}
 	}
 	for _, r := range v.Record.Sharing.Readers() {
 		p.Readers = append(p.Readers, reader{r.Kind() + " " + r.Name, "remove-" + r.Kind(), r.Name})

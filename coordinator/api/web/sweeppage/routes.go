@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
+	"consort/coordinator/studies"
 	"consort/coordinator/sweeps"
 )
 
@@ -35,6 +36,7 @@ type Config struct {
 	LinkKey []byte // signs links to tables; the same on all nodes
 
 	Definitions *definitions.Service
+	Studies     *studies.Service
 }
 
 // Handlers answers the requests.
