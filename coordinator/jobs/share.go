@@ -84,10 +84,11 @@ func (s *Service) AddLink(
 	if days < 0 || days > MaxLinkDays {
 		return nil, "", fmt.Errorf("%w: a link can be valid for 1 to %d days", command.ErrInvalid, MaxLinkDays)
 	}
-	secret = rand.Text()
+	name := rand.Text()[:10]
+	secret = name + rand.Text() // so the owner sees which link an address is
 	sum := sha256.Sum256([]byte(secret))
 	link = &state.Link{
-		Id: strings.ToLower(rand.Text()[:10]), Sha256: sum[:], Transfers: transfers,
+		Id: strings.ToLower(name), Sha256: sum[:], Transfers: transfers,
 		ExpiresUs: s.cfg.WallClock().AddDate(0, 0, days).UnixMicro(),
 	}
 	return link, secret, s.changeSharing(ctx, p, id, &command.AddLink{

@@ -99,11 +99,10 @@ func (h *Handlers) Answer(c *fiber.Ctx, form *request.Form, address string) erro
 		}
 	}
 
-	base := request.Base(c)
 	options := q.Options()
 	options.Focus = answer.Focus
 	options.Title = "Provenance of " + usertext.Shorten(strings.Join(q.IDs, ", "), 80)
-	options.Link = func(node prov.QName) string { return provformat.NodeURL(base, node, q.format.Name) }
+	options.Link = q.format.Links(ctx, c, h.Provenance, "")
 	return q.format.Send(ctx, c, graph, fileName(answer.Focus), options)
 }
 

@@ -223,7 +223,7 @@ func (h *Handlers) sendProvenance(c *fiber.Ctx, format provformat.Format) error 
 
 	options := preferences.Options()
 	options.Title, options.Focus = "Provenance of job "+t.id, []prov.QName{prov.JobID(t.id)}
-	options.Link = func(node prov.QName) string { return provformat.NodeURL(request.Base(c), node, format.Name) }
+	options.Link = format.Links(ctx, c, h.Provenance, t.id)
 	return format.Send(ctx, c, answer.Graph, t.id, options)
 }
 

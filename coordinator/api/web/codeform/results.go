@@ -1,13 +1,17 @@
 package codeform
 
 import (
+	"cmp"
 	"path"
 	"slices"
+	"strings"
+	"time"
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
+	"consort/shared/usertext"
 	"consort/shared/uws"
 )
 
@@ -94,14 +98,68 @@ func (f *codeForm) usableResults(in *definition.Input, found *foundJobs) *result
 		if !uws.Phase(j.Phase).Final() {
 			outputs, of = declaredOutputs(j.Definition), of+", when it has completed"
 		}
+		of += " · " + distinguish(j, found.jobs)
 		for _, out := range outputs {
-			if canUse(f.code.Format, in, out) {
+			if page.CanUse(f.code.Format, in, out) {
 				reference := definition.ResultScheme + j.Id + "/" + out.Id
 				list.Choices = append(list.Choices, choice{Value: reference, Title: resultLabel(out) + of})
 			}
 		}
 	}
 	return list
+}
+
+// distinguish returns what tells a job from others: the values that differ among the jobs of its code, its time and the
+// start of its id. An option cannot have a time element, so the time is in UTC.
+func distinguish(j *jobs.Job, all []*jobs.Job) string {
+	const maxValue, maxValues = 30, 100
+	var differing []string
+	if slices.ContainsFunc(all, func(o *jobs.Job) bool { return sameCode(j, o) && o.DefinitionVersion != j.DefinitionVersion }) {
+		differing = append(differing, "version "+j.DefinitionVersion)
+	}
+
+	differs := differingValues(j, all)
+	for value := range j.Values.All() {
+		if differs[value.Name] {
+			text := cmp.Or(strings.Join(value.Values, " "), "“”")
+			differing = append(differing, value.Name+" "+usertext.Shorten(text, maxValue))
+		}
+	}
+
+	text := time.UnixMicro(j.CreatedUs).UTC().Format("2 Jan 15:04 UTC") + " · " + j.Id[:11]
+	if differing == nil {
+		return text
+	}
+	return usertext.Shorten(strings.Join(differing, ", "), maxValues) + " · " + text
+}
+
+func sameCode(a, b *jobs.Job) bool { return a.Job.Definition == b.Job.Definition }
+
+// differingValues returns the parameters of a job for which another job of its code has another value. It leaves out
+// secrets.
+func differingValues(j *jobs.Job, all []*jobs.Job) map[string]bool {
+	own := publicValues(j)
+	differs := map[string]bool{}
+	for _, other := range all {
+		if !sameCode(j, other) {
+			continue
+		}
+		theirs := publicValues(other)
+		for name, values := range own {
+			differs[name] = differs[name] || !slices.Equal(values, theirs[name])
+		}
+	}
+	return differs
+}
+
+func publicValues(j *jobs.Job) map[string][]string {
+	values := map[string][]string{}
+	for value := range j.Values.All() {
+		if !value.Secret {
+			values[value.Name] = value.Values
+		}
+	}
+	return values
 }
 
 // declaredOutputs returns the results that a job of a code will have.
@@ -122,14 +180,4 @@ func resultLabel(out *command.Output) string {
 		return out.Id
 	}
 	return fileLabel(path.Base(out.FileName), out.Size)
-}
-
-// canUse reports whether an input can use a result: its content type, without parameters such as charset, and its
-// number of files. From format 2, every input takes a collection. The type of a folder is not known, so it always
-// fits.
-func canUse(format int, in *definition.Input, out *command.Output) bool {
-	if out.Folder {
-		return format >= 2
-	}
-	return in.IsMeantFor(out.ContentType) && (!out.Collection || in.Multiplicity.Many() || format >= 2)
 }

@@ -132,7 +132,7 @@ func (f *codeForm) sweepResults(in *definition.Input, chosen string) (all []choi
 			continue
 		}
 		for _, out := range declaredOutputs(code) {
-			if canUse(f.code.Format, in, out) {
+			if page.CanUse(f.code.Format, in, out) {
 				reference := "sweep:" + s.Name + "/" + out.Id
 				title := fmt.Sprintf("%s of %s: %s", out.Id, s.Name, page.SweepProgress(s))
 				all = append(all, choice{reference, title, reference == chosen})

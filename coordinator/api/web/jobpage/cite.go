@@ -63,6 +63,8 @@ type citePage struct {
 	SoftwareNote   string
 	StepViews      []stepView
 	MayKeep        bool
+	CrateURL       string // of the one job; "" for a sweep
+	NeedsLink      bool   // the reader has no access with the command line
 	Kept           *userapi.KeptStudy
 }
 
@@ -90,6 +92,10 @@ func (h *Handlers) cite(c *fiber.Ctx) error {
 	p.Study, p.StepViews, p.Cost = &s.Study, stepViews(p.Root, &s.Study), study.CostText(s.Bytes, h.Studies.Quota(user))
 	p.SoftwareNote = study.SoftwareNote(&s.Study)
 	p.MayKeep = s.Bytes > 0
+	if j, err := h.Jobs.Head(ctx, user, "", id); err == nil {
+		p.CrateURL = page.Path(c, "rest", j.Definition, j.Id, "rocrate")
+		p.NeedsLink = h.needsLink(user, j)
+	}
 	return h.pages.Send(c, "cite", page.Page{Title: "Cite and keep", Section: "jobs", Content: p})
 }
 
@@ -99,9 +105,9 @@ func (h *Handlers) keep(c *fiber.Ctx, id string) (*userapi.KeptStudy, error) {
 		return nil, err
 	}
 	text, _, err := form.Take("days")
-	days, numberErr := strconv.ParseUint(text, 10, 16)
+	days, numberErr := strconv.ParseUint(strings.TrimSpace(text), 10, 16)
 	if errors.Join(err, numberErr) != nil || days == 0 {
-		return nil, httperror.BadRequest("days must be a whole number of at least 1")
+		return nil, page.AtField("days", httperror.BadRequest("enter a whole number of days, at least 1"))
 	}
 	until := h.Studies.WallClock().AddDate(0, 0, int(days))
 	return h.Studies.Keep(request.Context(c), request.Principal(c), userapi.KeepStudy{ID: id, Until: until})

@@ -101,7 +101,7 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 	}
 	for _, l := range d.Logs() {
 		if (l.Name == "stdout" || l.Name == "stderr") && d.HasLogs() {
-			f.Logs = append(f.Logs, logFact{l.Name, logAddress(jobs.NewestAttempt, l.Name, 0) + logHead, page.Bytes(l.Size)})
+			f.Logs = append(f.Logs, logFact{l.Name, logAddress(d.url, jobs.NewestAttempt, l.Name, 0) + logHead, page.Bytes(l.Size)})
 		}
 	}
 	if d.Definition.RaisesMemory(d.Spec.MoreMemory) {
@@ -176,8 +176,10 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 			continue
 		}
 		fact := inputFact{
-			id: in.ID, Role: in.Role, Name: cmp.Or(in.Name, in.URL, in.Role), SHA256: in.SHA256, URL: in.URL,
-			IsFolder: in.Collection,
+			id: in.ID, Role: in.Role, Name: cmp.Or(in.Name, in.URL, in.Role), SHA256: in.SHA256, IsFolder: in.Collection,
+		}
+		if scheme, _, _ := strings.Cut(strings.ToLower(in.URL), ":"); scheme == "http" || scheme == "https" {
+			fact.URL = in.URL // browsers cannot open the others
 		}
 		if in.SHA256 != "" {
 			fact.Size = page.Bytes(in.Size)
@@ -185,9 +187,7 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 		if in.URL == "" && in.SHA256 != "" && d.phase() != uws.Archived { // an awaited file has no SHA-256
 			fact.URL = v.path("rest", d.Job.Job.Definition, d.Id, "parameters", numberedRole(in.Role, ofRole[in.Role]))
 		}
-		if in.Job != "" {
-			fact.JobURL = v.path("jobs", in.Job)
-		}
+		fact.JobURL = v.jobURL(ctx, in.Job)
 		if in.Retracted != nil {
 			fact.Retracted = cmp.Or(in.Retracted.Reason, "no reason given")
 		}

@@ -17,7 +17,6 @@ import (
 	"consort/coordinator/scheduler"
 	"consort/coordinator/state"
 	"consort/shared/definition"
-	"consort/shared/ids"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 	"consort/shared/sweep"
@@ -66,7 +65,7 @@ func (d *jobData) ownCommand() string {
 func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	code := d.Job.Job.Definition
 	h := jobHead{
-		Phase: d.Phase, Title: d.title(), CodeURL: v.path("codes", code), Version: d.DefinitionVersion,
+		Phase: d.Phase, Title: d.title(), CodeURL: v.codeURL(d), Version: d.DefinitionVersion,
 		ID: d.Id, ConfirmURL: v.path("jobs", "confirm"), CodeNotice: v.Jobs.DefinitionNotice(d.Job),
 		Relatives: v.relatives(ctx, d), Code: v.Jobs.ShownName(code, d.DefinitionVersion), IsSigned: d.Definition.IsPrivate(),
 	}
@@ -78,11 +77,6 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	outdated, _ := v.Jobs.Outdated(v.user, d.Job) // the job was just read from the same state
 	for _, note := range append(outdated, v.Jobs.OwnFileNotes(v.user, d.Job, d.attempts)...) {
 		h.Outdated = append(h.Outdated, page.Sentence(note))
-	}
-	if ids.IsDraft(d.DefinitionVersion) {
-		h.CodeURL = v.path("codes", code+"@"+ids.NewestDraft)
-	} else if ids.IsScript(code) { // its next version may be another command
-		h.CodeURL = v.path("codes", code+"@"+d.DefinitionVersion)
 	}
 	since := func(status string, us int64) { h.Status, h.Since = status, time.UnixMicro(us) }
 	switch phase := d.phase(); {
@@ -113,7 +107,7 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	if isDraft || d.phase() == uws.Held && !d.HasRunInPlace() {
 		h.RunURL = v.path("jobs", d.Id, "run")
 	}
-	if d.phase().Final() && v.canRepeat(d) {
+	if d.phase().Final() && h.CodeURL != "" && v.canRepeat(d) {
 		h.AgainURL = h.CodeURL + "?from=" + d.Id
 	}
 	h.AgainIsBest = d.phase() == uws.Error
@@ -191,7 +185,7 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 	case uws.Completed:
 		if d.ReusedFrom != "" {
 			n.Class, n.Title = "", "These results were reused from an earlier job with the same inputs and parameters"
-			n.LinkText, n.URL = "Open the earlier job", v.path("jobs", d.ReusedFrom)
+			n.LinkText, n.URL = "Open the earlier job", v.jobURL(ctx, d.ReusedFrom)
 		}
 	}
 	if n.Class != "error" || strings.HasPrefix(n.Title, siteapi.AboutExit) { // others are messages of the code itself
@@ -311,7 +305,7 @@ func (v *jobView) addLastLines(ctx context.Context, d *jobData, n *notice, log *
 		return err
 	}
 	defer text.Close()
-	n.LogURL = "?log=stderr#log-head"
+	n.LogURL = logAddress(d.url, jobs.NewestAttempt, "stderr", 0) + logHead
 	n.Lines, _, err = lastLines(text, text.Lines+1, noticeLines)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gofiber/fiber/v2"
+	"github.com/valyala/fasthttp"
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/live"
@@ -17,6 +18,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/definition"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -25,8 +27,10 @@ import (
 type jobOptions struct {
 	Log  string // stderr, stdout, or "" to choose
 	Find string // text to find in the log
-	Line int64  // first line of the log to show; 0: the last lines
-	Show string // result that is shown at length
+	// Stream is the log that was chosen for an empty Log. The choice stays, so that the reader keeps their place.
+	Stream string
+	Line   int64  // first line of the log to show; 0: the last lines
+	Show   string // result that is shown at length
 
 	Attempt uint64 // whose log is shown, or jobs.NewestAttempt
 }
@@ -43,12 +47,13 @@ type jobView struct {
 	resultsOf string      // what results was made from
 	results   string      // they never change, and their previews need most of the time
 	steps     []stepView
+	others    map[string]*state.Job // see otherJob
 }
 
 // jobPage is the page of a job. The parts are complete elements.
 type jobPage struct {
 	Head, Notice, Timeline, LogHead, LogFoot, Results, Facts, Lineage template.HTML
-	Running, Figure, Values, Progress                                 template.HTML
+	Running, Figure, Values, Progress, LogSearch                      template.HTML
 	Log                                                               []template.HTML
 	Share                                                             *sharePanel // nil for readers
 	Link                                                              *linkPanel  // of a visitor who has opened a link
@@ -61,6 +66,8 @@ type jobData struct {
 	*jobs.Job
 	attempts []*state.Attempt
 	now      time.Time
+	runnable []*definition.Definition // see runnableCodes
+	url      string                   // of the page; a page that answers a form has another address, so its links cannot be relative
 }
 
 func (d *jobData) phase() uws.Phase { return uws.Phase(d.Phase) }
@@ -93,6 +100,7 @@ func (h *Handlers) newJobView(c *fiber.Ctx) (*jobView, error) {
 	line := ""
 	for name, field := range map[string]*string{
 		"log": &v.options.Log, "find": &v.options.Find, "line": &line, "show": &v.options.Show,
+		"stream": &v.options.Stream,
 	} {
 		if *field, _, err = query.Single(name); err != nil {
 			return nil, err
@@ -106,8 +114,10 @@ func (h *Handlers) newJobView(c *fiber.Ctx) (*jobView, error) {
 	if v.options.Attempt, err = request.Attempt(c); err != nil {
 		return nil, err
 	}
-	if log := v.options.Log; log != "" && log != "stderr" && log != "stdout" {
-		return nil, httperror.NotFound("there is no such log; the logs are stderr and stdout")
+	for _, log := range []string{v.options.Log, v.options.Stream} {
+		if log != "" && log != "stderr" && log != "stdout" {
+			return nil, httperror.NotFound("there is no such log; the logs are stderr and stdout")
+		}
 	}
 	return v, nil
 }
@@ -119,11 +129,11 @@ func (h *Handlers) getJob(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return v.send(c, func(*sharePanel) {})
+	return v.send(c, nil)
 }
 
-// send answers with the page. change can add something to the panel for sharing.
-func (v *jobView) send(c *fiber.Ctx, change func(*sharePanel)) error {
+// send answers with the page. made is the link that the request has made, or nil.
+func (v *jobView) send(c *fiber.Ctx, made *newLink) error {
 	d, err := v.load(request.Context(c))
 	if err != nil {
 		return httperror.HideForbidden(err)
@@ -141,14 +151,17 @@ func (v *jobView) send(c *fiber.Ctx, change func(*sharePanel)) error {
 	content := newJobPage(parts)
 	content.Root = v.root
 	if content.Share = v.sharePanel(c, d); content.Share != nil {
-		change(content.Share)
+		content.Share.New = made
 	} else {
 		content.Link = v.linkPanel(c, d, d.Sharing.FindLink(v.user.Link))
 	}
 	p := page.Page{Title: d.title(), Section: "jobs", Content: content, Connect: []string{page.SampHub}, HasFrames: true}
 	if !d.ended() {
-		p.Live = v.path("jobs", v.id, "live") + "?" + string(c.Context().QueryArgs().QueryString()) +
-			"&have=" + live.Fingerprint(parts)
+		query := new(fasthttp.Args)
+		c.Context().QueryArgs().CopyTo(query)
+		query.Set("stream", v.options.Stream)
+		query.Set("have", live.Fingerprint(parts))
+		p.Live = v.path("jobs", v.id, "live") + "?" + query.String()
 	}
 	return v.pages.Send(c, "job", p)
 }
@@ -193,7 +206,8 @@ func (v *jobView) load(ctx context.Context) (*jobData, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &jobData{Job: j, attempts: attempts, now: roundedNow(time.UnixMicro(j.CreatedUs))}
+	d := &jobData{Job: j, attempts: attempts, now: roundedNow(time.UnixMicro(j.CreatedUs)), url: v.path("jobs", j.Id)}
+	v.others = map[string]*state.Job{j.Id: j.Job}
 	if d.phase().Final() {
 		_ = v.Jobs.MarkSeen(ctx, v.user, v.id) // the page is more important; the next view tries again
 	}
@@ -240,6 +254,7 @@ func (v *jobView) parts(ctx context.Context, d *jobData) ([]live.Part, error) {
 	}{
 		{"main-figure", v.mainFigure(ctx, d)},
 		{"head", v.head(ctx, d)}, {"notice", notice}, {"timeline", newTimeline(d)}, {"log-head", log}, {"log-foot", log},
+		{"log-search", v.logSearch(d, log)},
 		{"facts", facts}, {"lineage", picture}, {"values", userapi.Measurements(d.Returned())},
 		{"job-progress", v.Jobs.Progress(v.user, d.Job.Job)}, {"running", v.watchURL(d)},
 	} {
@@ -267,7 +282,7 @@ func newJobPage(parts []live.Part) jobPage {
 	fields := map[string]*template.HTML{
 		"head": &p.Head, "notice": &p.Notice, "timeline": &p.Timeline, "log-head": &p.LogHead, "log-foot": &p.LogFoot,
 		"results": &p.Results, "facts": &p.Facts, "lineage": &p.Lineage, "values": &p.Values, "job-progress": &p.Progress,
-		"running": &p.Running, "main-figure": &p.Figure,
+		"running": &p.Running, "main-figure": &p.Figure, "log-search": &p.LogSearch,
 	}
 	for _, part := range parts {
 		if field := fields[part.ID]; field != nil {

@@ -208,7 +208,7 @@ func TestCostlyImage(t *testing.T) {
 	job, a := w.start("trial")
 	a.Commit(siteapi.Facts{}, coordtest.MainOutput(`<svg xmlns="http://www.w3.org/2000/svg"><foreignObject/></svg>`))
 	html := w.alice.Open(200, job)
-	coordtest.CheckHas(t, html, "A browser may take a very long time", `href="?show=answer#result-answer"`)
+	coordtest.CheckHas(t, html, "A browser may take a very long time", job+`?show=answer#result-answer"`)
 	checkLacks(t, html, "<img")
 	coordtest.CheckHas(t, w.alice.Open(200, job+"?show=answer"), "<img")
 }

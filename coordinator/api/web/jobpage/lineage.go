@@ -84,9 +84,9 @@ func (v *jobView) lineage(ctx context.Context, d *jobData, facts *jobFacts) (*li
 	for _, in := range facts.Inputs {
 		drawing.inputs[in.id] = in.URL
 	}
-	drawing.add(back, columnInputs, columnMakers)
+	drawing.add(ctx, back, columnInputs, columnMakers)
 	drawing.addSweeps(facts.gathered(d), p.Steps)
-	drawing.add(forth, columnResults, columnUsers)
+	drawing.add(ctx, forth, columnResults, columnUsers)
 	drawing.layOut(p)
 	return p, nil
 }
@@ -112,7 +112,7 @@ type lineageDrawing struct {
 }
 
 // add adds the nodes of one direction: files go into one column, jobs into another.
-func (g *lineageDrawing) add(l *provenance.Lineage, files, jobs int) {
+func (g *lineageDrawing) add(ctx context.Context, l *provenance.Lineage, files, jobs int) {
 	isReplaced := g.addMembers(l)
 	for _, n := range l.Nodes {
 		if _, known := g.known[n.ID]; known || files == columnInputs && isReplaced[n.ID] {
@@ -129,7 +129,7 @@ func (g *lineageDrawing) add(l *provenance.Lineage, files, jobs int) {
 			g.hidden[column]++
 			continue
 		}
-		node := g.view.lineageNode(n)
+		node := g.view.lineageNode(ctx, n)
 		node.column, node.URL = column, cmp.Or(node.URL, g.inputs[n.ID])
 		if column == columnJob {
 			node.Class = "job this"
@@ -183,7 +183,7 @@ func (g *lineageDrawing) addSweeps(inputs []provenance.Gathered, steps []stepVie
 }
 
 // lineageNode describes a node. One that the user may not read has no name and no link.
-func (v *jobView) lineageNode(n provenance.Node) lineageNode {
+func (v *jobView) lineageNode(ctx context.Context, n provenance.Node) lineageNode {
 	node := lineageNode{id: n.ID, Class: "file", Title: "A file that you may not read", Label: "hidden"}
 	if strings.HasPrefix(n.ID, "job:") {
 		node.Class, node.Title = "job", "A job that you may not read"
@@ -198,10 +198,7 @@ func (v *jobView) lineageNode(n provenance.Node) lineageNode {
 	case n.File != nil:
 		node.Title = cmp.Or(n.File.Name, n.File.Result, n.File.URL, "file")
 		node.Label = node.Title
-		if n.File.Job != "" {
-			result, _, _ := strings.Cut(n.File.Result, "/")
-			node.URL = v.path("jobs", n.File.Job) + "#result-" + result
-		}
+		node.URL = v.resultURL(ctx, n.File.Job, n.File.Result)
 	}
 	node.Label = usertext.Shorten(node.Label, maxLabel)
 	return node

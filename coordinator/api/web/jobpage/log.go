@@ -1,6 +1,7 @@
 package jobpage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type logView struct {
 	Earlier, Later, Last string // addresses; "" if there is nothing
 	Find                 string
 	DownloadURL          string
+
+	page string // address of the job's page
 }
 
 // logTab is a link to one of the two logs.
@@ -36,8 +39,7 @@ type logTab struct {
 	Current   bool
 }
 
-// log returns the log that the page shows: the one that its address names, or that of a job whose code runs. Without a
-// name it is stderr if the code has written to it.
+// log returns the log that the page shows: the one that its address names, or that of a job whose code runs.
 func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	o := v.options
 	isRequested := o.Log != "" || o.Find != "" || o.Line > 0 || o.Attempt != jobs.NewestAttempt
@@ -46,8 +48,8 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 		return new(logView), nil
 	}
 
-	l := &logView{Shown: true, Attempt: o.Attempt, Stream: o.Log, Find: o.Find}
-	text, err := v.openLog(ctx, l)
+	l := &logView{Shown: true, Attempt: o.Attempt, Stream: cmp.Or(o.Log, o.Stream), Find: o.Find, page: d.url}
+	text, err := v.openLog(ctx, d, l)
 	if content.IsUnreadable(err) {
 		l.Status = "This log is damaged or missing on the server."
 		return l, nil
@@ -65,7 +67,7 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 		}
 	}
 	for _, name := range []string{"stderr", "stdout"} {
-		tab := logTab{Name: name, URL: logAddress(l.Attempt, name, 0) + logHead, Current: name == l.Stream}
+		tab := logTab{Name: name, URL: logAddress(l.page, l.Attempt, name, 0) + logHead, Current: name == l.Stream}
 		for _, stored := range logs {
 			if stored.Name == name {
 				tab.Size = page.Bytes(stored.Size)
@@ -92,32 +94,60 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	return l, nil
 }
 
-// openLog opens the log of a view. It chooses one if the view has none.
-func (v *jobView) openLog(ctx context.Context, l *logView) (*jobs.LogText, error) {
-	isChosen := l.Stream != ""
-	if !isChosen {
-		l.Stream = "stderr"
+// openLog opens the log of a view. If the view names none, it chooses one that is not empty: rather stdout while the job
+// runs, because a warning must not hide the progress, and rather stderr afterwards.
+func (v *jobView) openLog(ctx context.Context, d *jobData, l *logView) (*jobs.LogText, error) {
+	if l.Stream != "" {
+		return v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, l.Stream)
 	}
-	text, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, l.Stream)
-	if err != nil || isChosen || text.Size > 0 {
-		return text, err
+	first, second := "stderr", "stdout"
+	if !d.ended() && l.Attempt == jobs.NewestAttempt {
+		first, second = second, first
 	}
-	other, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, "stdout")
+
+	l.Stream = first
+	text, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, first)
+	if err != nil {
+		return nil, err
+	}
+	if text.Size > 0 {
+		v.options.Stream = first
+		return text, nil
+	}
+
+	other, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, second)
 	if errors.Is(err, jobs.ErrPrivateLog) {
 		return text, nil
 	}
 	if err != nil || other.Size == 0 {
 		return text, err
 	}
-	l.Stream = "stdout"
+	l.Stream = second
+	v.options.Stream = second
 	return other, text.Close()
+}
+
+// logSearch is the form to search a log. It is a part of its own, so that new lines do not replace it.
+type logSearch struct {
+	Action, Stream, Find, DownloadURL string
+	Attempt                           uint64
+}
+
+// logSearch returns nil if there is nothing to search. The form outlives the log that the page of a running job shows,
+// because the reader may be typing when the job ends.
+func (v *jobView) logSearch(d *jobData, l *logView) *logSearch {
+	stream := cmp.Or(l.Stream, v.options.Stream)
+	if stream == "" || l.Shown && l.DownloadURL == "" {
+		return nil
+	}
+	return &logSearch{Action: d.url + logHead, Stream: stream, Find: l.Find, DownloadURL: l.DownloadURL, Attempt: l.Attempt}
 }
 
 // logHead is the fragment of the log's heading.
 const logHead = "#log-head"
 
-// logAddress returns the address of a part of a log, relative to the page. Without a name, the page chooses the log.
-func logAddress(attempt uint64, name string, line int64) string {
+// logAddress returns the address of a part of a log on the page of a job. Without a name, the page chooses the log.
+func logAddress(page string, attempt uint64, name string, line int64) string {
 	q := url.Values{}
 	if name != "" {
 		q.Set("log", name)
@@ -128,7 +158,7 @@ func logAddress(attempt uint64, name string, line int64) string {
 	if line > 0 {
 		q.Set("line", fmt.Sprint(line))
 	}
-	return "?" + q.Encode()
+	return page + "?" + q.Encode()
 }
 
 // read reads the lines that the address asks for, and describes them.
@@ -139,7 +169,7 @@ func (l *logView) read(ctx context.Context, text *jobs.LogText, o jobOptions) (e
 		return l.search(ctx, text, first)
 	case o.Line > 0:
 		l.Lines, last, err = linesFrom(text, first, o.Line, logWindow)
-		l.Last = logAddress(l.Attempt, l.Stream, 0) + logHead
+		l.Last = logAddress(l.page, l.Attempt, l.Stream, 0) + logHead
 	default:
 		l.Lines, last, err = lastLines(text, first, logWindow)
 	}
@@ -165,10 +195,10 @@ func (l *logView) read(ctx context.Context, text *jobs.LogText, o jobOptions) (e
 		l.Status = fmt.Sprintf("Lines %s to %s of %s.", page.Number(from), page.Number(to), page.Number(last))
 	}
 	if from > first {
-		l.Earlier = logAddress(l.Attempt, l.Stream, max(first, from-logWindow)) + logHead
+		l.Earlier = logAddress(l.page, l.Attempt, l.Stream, max(first, from-logWindow)) + logHead
 	}
 	if to < last {
-		l.Later = logAddress(l.Attempt, l.Stream, to+1) + logHead
+		l.Later = logAddress(l.page, l.Attempt, l.Stream, to+1) + logHead
 	}
 	return nil
 }
@@ -188,10 +218,10 @@ func (l *logView) search(ctx context.Context, text io.Reader, first int64) error
 	for i := range lines {
 		if lines[i].Match {
 			from := max(1, lines[i].Number-10)
-			lines[i].URL = fmt.Sprintf("%s&line=%d#L%d", logAddress(l.Attempt, l.Stream, 0), from, lines[i].Number)
+			lines[i].URL = fmt.Sprintf("%s&line=%d#L%d", logAddress(l.page, l.Attempt, l.Stream, 0), from, lines[i].Number)
 		}
 	}
-	l.Lines, l.Last = lines, logAddress(l.Attempt, l.Stream, 0)+logHead
+	l.Lines, l.Last = lines, logAddress(l.page, l.Attempt, l.Stream, 0)+logHead
 	switch {
 	case more:
 		l.Status = fmt.Sprintf("The first %d lines with “%s”.", matches, l.Find)

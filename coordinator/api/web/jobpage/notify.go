@@ -3,6 +3,7 @@ package jobpage
 import (
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/jobs"
@@ -45,6 +46,9 @@ func (h *Handlers) postNotify(c *fiber.Ctx) error {
 	value, _, err := form.Take(setting.NotifyField)
 	if err != nil {
 		return err
+	}
+	if value == "" {
+		return httperror.BadRequest("choose what you get when the job is done")
 	}
 	notify := userapi.ParseNotify(value)
 	change := jobs.Request{Values: setting.Values{Notify: &notify}}

@@ -27,7 +27,7 @@ func TestSlowPreview(t *testing.T) {
 	a.Commit(siteapi.Facts{}, coordtest.MainOutput("42"), file)
 
 	html := w.alice.Open(200, job)
-	coordtest.CheckHas(t, html, `value="delete"`, `href="?show=answer#result-answer"`, "/results/files/out/b.txt")
+	coordtest.CheckHas(t, html, `value="delete"`, job+`?show=answer#result-answer"`, "/results/files/out/b.txt")
 	checkLacks(t, html, "took too long")
 	coordtest.CheckHas(t, w.alice.Open(200, job+"?show=answer"), "The preview took too long", `value="delete"`)
 
@@ -48,7 +48,7 @@ func TestFurtherHDUs(t *testing.T) {
 	a.Commit(siteapi.Facts{}, coordtest.MainOutput(string(data)))
 
 	html := w.alice.Open(200, job)
-	coordtest.CheckHas(t, html, "Header of HDU 3", "2 more HDUs.", `href="?show=answer#result-answer"`)
+	coordtest.CheckHas(t, html, "Header of HDU 3", "2 more HDUs.", job+`?show=answer#result-answer"`)
 	checkLacks(t, html, "Header of HDU 4")
 	html = w.alice.Open(200, job+"?show=answer")
 	coordtest.CheckHas(t, html, "Header of HDU 5")

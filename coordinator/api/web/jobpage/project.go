@@ -48,9 +48,9 @@ func (v *jobView) projectFacts(ctx context.Context, d *jobData) (*projectFacts, 
 			f.Size = page.Bytes(in.Size)
 		}
 		if in.Sweep != "" {
-			f.SweepURL = v.path("sweeps", in.Sweep)
-		} else if in.Job != "" {
-			f.JobURL = v.path("jobs", in.Job)
+			f.SweepURL = v.sweepURL(ctx, in.Sweep)
+		} else {
+			f.JobURL = v.jobURL(ctx, in.Job)
 		}
 		facts.Files = append(facts.Files, f)
 	}

@@ -59,7 +59,8 @@ type resultView struct {
 	Members     []memberView  // its other files
 	MoreMembers int64
 
-	Sending *sending // nil if no program can load it
+	Sending *sending   // nil if no program can load it
+	Next    *nextCodes // nil if no code can use it
 }
 
 // memberView is a file of a collection, or a folder, which has no URL.
@@ -164,10 +165,11 @@ func (v *jobView) resultView(
 	if declared := d.Definition.Output(o.Id); declared != nil {
 		r.Name, r.Description = cmp.Or(declared.Title, o.Id), declared.Description
 	}
+	r.Next = v.nextCodes(d, o)
 	if o.Stay.IsUnsent() {
 		return v.stayingView(d, o, r)
 	}
-	show := "?" + url.Values{"show": {o.Id}}.Encode() + "#" + r.Element
+	show := d.url + "?" + url.Values{"show": {o.Id}}.Encode() + "#" + r.Element
 	if o.Collection {
 		r.URL = v.path("jobs", d.Id, "results.zip") + "?" + url.Values{"result": {o.Id}}.Encode()
 		if !open {

@@ -1,8 +1,9 @@
 package jobpage
 
 import (
+	"context"
 	"errors"
-	"net/http"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,9 +27,11 @@ type sharePanel struct {
 	Links           []*linkPanel // the newest first
 	Days, MaxDays   int          // of a new link
 	OffersTransfers bool         // results stay at their site
-	NewLink         string       // address of the link that was just made; it is shown only once
-	Problem         string       // why the last change was refused
+	New             *newLink     // nil unless the request has made one
 }
+
+// newLink is a link with its address, which is shown only once.
+type newLink struct{ ID, URL string }
 
 // shareReader is a user, a group, or everybody with a link. The field with its value ends the sharing.
 type shareReader struct {
@@ -88,50 +91,78 @@ func (h *Handlers) postShare(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	address, err := v.changeSharing(c, form)
-	if errors.Is(err, command.ErrInvalid) || errors.Is(err, command.ErrTooLarge) {
-		c.Status(http.StatusBadRequest)
-		return v.send(c, func(p *sharePanel) { p.Problem = page.Sentence(httperror.Classify(err).Message) })
+	if _, wantsLink := form.Values["days"]; wantsLink {
+		made, err := v.addLink(c, form)
+		if err != nil {
+			return atField("days", err)
+		}
+		return v.send(c, made)
 	}
-	if err != nil {
+	if err := v.changeReaders(request.Context(c), form); err != nil {
 		return err
-	}
-	if address != "" {
-		return v.send(c, func(p *sharePanel) { p.NewLink = address })
 	}
 	return h.getShare(c)
 }
 
-// changeSharing does what the form of the panel asks for. It returns the address of a new link.
-func (v *jobView) changeSharing(c *fiber.Ctx, form *request.Form) (address string, err error) {
-	ctx := request.Context(c)
-	if days, given, err := form.Take("days"); given || err != nil {
-		n, err := strconv.Atoi(strings.TrimSpace(days))
-		if err != nil {
-			n = -1 // refused
-		}
-		_, secret, err := v.Jobs.AddLink(ctx, v.user, v.id, n, form.TakeAll("transfers") != nil)
-		if err != nil {
-			return "", err
-		}
-		return request.LinkURL(c, v.id, secret), nil
+func (v *jobView) addLink(c *fiber.Ctx, form *request.Form) (*newLink, error) {
+	text, _, err := form.Take("days")
+	if err != nil {
+		return nil, err
 	}
-	if link, given, err := form.Take("revoke"); given || err != nil {
-		return "", errors.Join(err, v.Jobs.RevokeLink(ctx, v.user, v.id, link))
+	days, err := strconv.Atoi(strings.TrimSpace(text))
+	if err != nil || days == 0 {
+		days = -1 // refused with the allowed range; 0 would be the default
+	}
+	link, secret, err := v.Jobs.AddLink(request.Context(c), v.user, v.id, days, form.TakeAll("transfers") != nil)
+	if err != nil {
+		return nil, err
+	}
+	return &newLink{ID: link.Id, URL: request.LinkURL(c, v.id, secret)}, nil
+}
+
+// changeReaders adds or removes the one reader that a form names.
+func (v *jobView) changeReaders(ctx context.Context, form *request.Form) error {
+	fields := slices.Collect(maps.Keys(form.Values))
+	if len(fields) != 1 {
+		return httperror.BadRequest("name one user, group or link")
+	}
+	field := fields[0]
+	name, _, err := form.Take(field)
+	if err != nil {
+		return err
+	}
+	name = strings.TrimSpace(name)
+	if name == "" {
+		return page.AtField(field, httperror.BadRequest("enter a name"))
 	}
 
-	names := func(field string) (found []string) {
-		for _, name := range form.TakeAll(field) {
-			if name = strings.TrimSpace(name); name != "" {
-				found = append(found, name)
-			}
+	var change jobs.ShareChange
+	switch field {
+	case "revoke":
+		return v.Jobs.RevokeLink(ctx, v.user, v.id, name)
+	case "remove-user":
+		return v.Jobs.Share(ctx, v.user, v.id, jobs.ShareChange{RemoveUsers: []string{name}})
+	case "remove-group":
+		return v.Jobs.Share(ctx, v.user, v.id, jobs.ShareChange{RemoveGroups: []string{name}})
+	case "group":
+		change.AddGroups = []string{name}
+	case "user":
+		if j, err := v.Jobs.Head(ctx, v.user, "", v.id); err == nil && j.Owner == name {
+			return page.AtField(field, httperror.BadRequest(name+" owns this job, and so can read it already"))
 		}
-		return found
+		change.AddUsers = []string{name}
+	default:
+		return httperror.BadRequest("name one user, group or link")
 	}
-	return "", v.Jobs.Share(ctx, v.user, v.id, jobs.ShareChange{
-		AddUsers: names("user"), AddGroups: names("group"), RemoveUsers: names("remove-user"),
-		RemoveGroups: names("remove-group"),
-	})
+	return atField(field, v.Jobs.Share(ctx, v.user, v.id, change))
+}
+
+// atField shows an error at a field if the value of the field has caused it.
+func atField(name string, err error) error {
+	if errors.Is(err, command.ErrInvalid) || errors.Is(err, command.ErrTooLarge) {
+		return page.AtField(name, err)
+	}
+	return err
 }
 
 // openSharedJob opens a link with which a job is shared. Whoever has the link can read the job; a user who is logged in

@@ -19,11 +19,11 @@ import (
 // linkPanel shows how long a link and the files of its job last, and the addresses of the results for programs. The
 // owner sees one for each link, and a visitor the one for the link that was opened.
 type linkPanel struct {
-	ID          string
-	Until       time.Time
-	FilesExpire time.Time // zero: never
-	Results     []userapi.SharedResult
-	Ended       bool // no further results will come
+	ID             string
+	Created, Until time.Time
+	FilesExpire    time.Time // zero: never
+	Results        []userapi.SharedResult
+	Ended          bool // no further results will come
 }
 
 // FilesEndFirst reports whether the link outlasts the files.
@@ -37,7 +37,7 @@ func (v *jobView) linkPanel(c *fiber.Ctx, d *jobData, link *state.Link) *linkPan
 		return nil
 	}
 	p := &linkPanel{
-		ID: link.Id, Until: time.UnixMicro(link.ExpiresUs), Ended: d.ended(),
+		ID: link.Id, Created: time.UnixMicro(link.CreatedUs), Until: time.UnixMicro(link.ExpiresUs), Ended: d.ended(),
 		Results: request.SharedResults(c, v.Jobs, d.Job, link),
 	}
 	if d.DestructionUs > 0 {

@@ -4,6 +4,7 @@ import (
 	"net/url"
 
 	"consort/coordinator/api/page"
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
 )
 
@@ -14,7 +15,7 @@ func (v *jobView) stayingView(d *jobData, o *command.Output, r *resultView) *res
 		r.URL = v.path("jobs", d.Id, "results.zip") + "?" + url.Values{"result": {o.Id}}.Encode()
 		r.FileName = filesText(o)
 	}
-	if o.Stay.IsGone() {
+	if o.Stay.IsGone() || v.Guard.Allow(v.user, auth.SendResults, auth.Job(d.Job.Job)) != nil {
 		r.URL = ""
 	} else if !o.Stay.Wanted {
 		r.Stay += " Jobs can use it there. If you download it, the site must transfer it first, which can take a " +

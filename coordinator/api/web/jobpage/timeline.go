@@ -213,7 +213,7 @@ func (d *jobData) bar(i int, stages []state.Stage, now time.Time, axis timeAxis)
 		b.Details = append(b.Details, fact{Name: "Note", Value: note})
 	}
 	if len(a.GetFacts().GetLogs()) > 0 && d.phase() != uws.Archived {
-		b.LogURL = logAddress(a.Epoch, "", 0) + logHead
+		b.LogURL = logAddress(d.url, a.Epoch, "", 0) + logHead
 	}
 	return b
 }

@@ -25,9 +25,9 @@ func (v *jobView) useFact(d *jobData) *useFact {
 	if len(footprint.Parts) == 0 && d.ReusedFrom == "" {
 		return nil
 	}
-	f := &useFact{
-		Use: page.NewUse(footprint.Total), HasGPUs: footprint.Total.GPUHours > 0,
-		LineageURL: v.path("usage", "footprint") + "?job=" + d.Id,
+	f := &useFact{Use: page.NewUse(footprint.Total), HasGPUs: footprint.Total.GPUHours > 0}
+	if !v.needsLink(v.user, d.Job.Job) {
+		f.LineageURL = v.path("usage", "footprint") + "?job=" + d.Id
 	}
 	if !slices.ContainsFunc(footprint.Parts, func(part userapi.FootprintPart) bool { return part.Factors != nil }) {
 		return f
