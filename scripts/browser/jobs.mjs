@@ -61,15 +61,15 @@ export async function abort(job) {
 }
 
 /** runSweep runs a sweep until it has ended, and returns it. request is the body of POST /api/v1/sweeps. */
-export async function runSweep(request) {
-  const api = `${servers.open}/api/v1/sweeps`;
-  const headers = { "Content-Type": "application/json" };
+export async function runSweep(request, { server = servers.open, user } = {}) {
+  const api = `${server}/api/v1/sweeps`;
+  const headers = { "Content-Type": "application/json", ...headersOf(user) };
   const answer = await fetch(api, { method: "POST", headers, body: JSON.stringify(request) });
   if (!answer.ok) throw new Error(`submit ${request.name}: ${answer.status} ${await answer.text()}`);
   let { sweep } = await answer.json();
   for (const deadline = Date.now() + sweep.counts.rows * stepLimit; !sweep.ended; ) {
     if (Date.now() > deadline) throw new Error(`sweep ${sweep.name} has not ended: ${JSON.stringify(sweep.counts)}`);
-    sweep = await (await fetch(`${api}/${sweep.id}?version=${sweep.version}&wait=10`)).json();
+    sweep = await (await fetch(`${api}/${sweep.id}?version=${sweep.version}&wait=10`, { headers })).json();
   }
   return sweep;
 }

@@ -1,48 +1,14 @@
 // The owner of "consort dev" logs in through a tunnel, and then opens the page of another account on another port.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import http from "node:http";
-import net from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { play } from "./browser.mjs";
+import { listen, withDev, withFolder } from "./dev.mjs";
 
 const privateHost = /^http:\/\/[a-z0-9]{26}\.localhost:/;
 const expected = /request to another host|status of 40[13]/;
-
-async function listen(server) {
-  await once(server.listen(0, "127.0.0.1").unref(), "listening");
-  return server.address().port;
-}
-
-/** withDev runs steps while "consort dev" runs. They get its address at the near end of a tunnel. */
-async function withDev(data, flags, steps) {
-  const args = ["dev", "--data", data, "--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0", ...flags];
-  const dev = spawn(process.env.CONSORT_PROGRAM, args, { stdio: ["ignore", "pipe", "ignore"] });
-  const ended = once(dev, "exit");
-  try {
-    const { value: ready } = await createInterface(dev.stdout)[Symbol.asyncIterator]().next();
-    const { port } = new URL(ready.match(/http=(\S+)/)[1]);
-    const tunnel = net.createServer((near) => {
-      const far = net.connect(port, "127.0.0.1");
-      for (const end of [near, far]) end.unref().on("error", () => near.destroy());
-      near.pipe(far).pipe(near);
-    });
-    await steps(`http://127.0.0.1:${await listen(tunnel)}`);
-  } finally {
-    dev.kill();
-    await ended;
-  }
-}
-
-async function withFolder(steps) {
-  const folder = await mkdtemp(join(tmpdir(), "consort-owner-"));
-  await steps(folder).finally(() => rm(folder, { recursive: true }));
-}
 
 /** wantNothingAtOtherPort follows links from the owner's page to another program of the machine. */
 async function wantNothingAtOtherPort(page) {

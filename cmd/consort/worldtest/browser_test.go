@@ -65,7 +65,7 @@ func TestBrowser(t *testing.T) {
 	for _, path := range plays {
 		name := strings.TrimSuffix(filepath.Base(path), ".test.mjs")
 		t.Run(name, func(t *testing.T) {
-			testenv.SoakExcept(t, name, "run", "users", "owner")
+			testenv.SoakExcept(t, name, "run", "users", "owner", "links")
 			ctx, cancel := context.WithTimeout(t.Context(), browserLimit)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, node, "--test-reporter=spec", path)
