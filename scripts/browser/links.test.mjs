@@ -85,9 +85,10 @@ function kindOf(address, known) {
 
 /**
  * followLinks follows all links of the pages that a reader reaches from some addresses. It fails if one is broken, and
- * returns the paths of the pages. mayAskForLogin decides about a link of a page that is redirected to the login.
+ * returns the paths of the pages. mayAskForLogin decides about a link of a page that is redirected to the login. The
+ * manual is the same for everybody, so only a reader with readsManual follows the links within it.
  */
-async function followLinks(page, starts, jobs, mayAskForLogin = () => false) {
+async function followLinks(page, starts, jobs, { mayAskForLogin = () => false, readsManual = false } = {}) {
   const { origin } = new URL(page.url());
   const parser = await page.context().newPage(); // it has no content security policy
   const answers = new Map();
@@ -113,7 +114,7 @@ async function followLinks(page, starts, jobs, mayAskForLogin = () => false) {
   for (const from of queue) {
     const own = from.links.filter((link) => link.target.startsWith(origin + "/"));
     for (const answer of await Promise.all(own.map((link) => follow(from, link)))) {
-      if (!answer.links) continue;
+      if (!answer.links || (!readsManual && new URL(answer.url).pathname.startsWith("/help"))) continue;
       const seen = pagesByKind.getOrInsert(kindOf(answer.url, jobs.map((job) => job.id)), new Set());
       if (seen.has(answer.url) || seen.size === pagesOfKind) continue;
       seen.add(answer.url);
@@ -135,15 +136,15 @@ const pagesOf = (job) => [job.path, `/cite/${job.id}`, `/rest/probe/${job.id}/pr
 play("the links of an owner", async (open) => {
   const { jobs, sweep } = await work();
   const page = await open({ ...alice, path: "/help", expected });
-  const reached = await followLinks(page, ["/", sweep, ...jobs.map((job) => job.path)], jobs);
+  const reached = await followLinks(page, ["/", sweep, ...jobs.map((job) => job.path)], jobs, { readsManual: true });
   wantReached(reached, ...pagesOf(jobs[1]), "/jobs/confirm", "/codes/probe", "/account", "/provsap");
 });
 
 play("the links of a reader who has only a link", async (open) => {
   const { jobs, links } = await work();
   const page = await open({ ...guarded, path: "/help", expected });
-  const isAboutNoJob = (from, link) => link.isInMenu || !jobs.some((job) => from.url.includes(job.id));
-  wantReached(await followLinks(page, links, jobs, isAboutNoJob), ...pagesOf(jobs[1]), jobs[2].path);
+  const mayAskForLogin = (from, link) => link.isInMenu || !jobs.some((job) => from.url.includes(job.id));
+  wantReached(await followLinks(page, links, jobs, { mayAskForLogin }), ...pagesOf(jobs[1]), jobs[2].path);
 });
 
 play("the links of a user with a link and a shared sweep", async (open) => {

@@ -1,8 +1,9 @@
-package codeform
+package page_test
 
 import (
 	"testing"
 
+	"consort/coordinator/api/page"
 	"consort/coordinator/command"
 	"consort/shared/definition"
 )
@@ -12,7 +13,7 @@ func TestFoldersAreOfferedFromFormat2(t *testing.T) {
 	for _, out := range []*command.Output{
 		{Collection: true, ContentType: "image/fits"}, {Collection: true, Folder: true},
 	} {
-		if first, second := canUse(1, in, out), canUse(2, in, out); first || !second {
+		if first, second := page.CanUse(1, in, out), page.CanUse(2, in, out); first || !second {
 			t.Errorf("%v: offered in format 1: %t, in format 2: %t; want only in format 2", out, first, second)
 		}
 	}
