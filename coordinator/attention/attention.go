@@ -207,6 +207,7 @@ type Federation struct {
 	Cluster      *userapi.Cluster // from the last reports of the nodes
 	Sites        SiteCounts
 	Jobs         map[string]int // by phase
+	Listed       map[string]int // as the list of jobs counts: with the rows of sweeps in place of their jobs
 	WaitingSince time.Time      // of the job that has waited longest for a site; zero: none waits
 	LastBackup   time.Time      // zero: none is recorded
 }
@@ -260,6 +261,7 @@ func (s *Service) federation(f *findings, nodes *userapi.Cluster) (*Federation, 
 	all := &Federation{Cluster: nodes, Sites: f.sites, WaitingSince: s.waitingSince()}
 	return all, s.cfg.State.View(func(v *state.View) (err error) {
 		all.Jobs = v.CountJobs(state.ListQuery{AllOwners: true})
+		all.Listed = v.CountListed(state.ListQuery{AllOwners: true})
 		last, err := v.LastBackup()
 		if last.GetTimeUs() > 0 {
 			all.LastBackup = time.UnixMicro(last.TimeUs)

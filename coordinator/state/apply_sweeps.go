@@ -47,6 +47,7 @@ func (t *tx) saveSweep(after *Sweep) {
 		t.endSweep(after)
 	}
 	t.put(keySweep(after.Id), after)
+	t.rows = append(t.rows, rowChanges(before, after)...)
 	t.replaceIndexKeys(sweepIndexKeys(before), sweepIndexKeys(after))
 	if len(scriptKeysOf(after)) < len(scriptKeysOf(before)) || after.Digest != before.GetDigest() {
 		t.reviewScript(before.GetDefinition(), before.GetDefinitionVersion())

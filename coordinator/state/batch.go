@@ -19,6 +19,7 @@ type batch struct {
 
 	meta    *Meta // has the applied index
 	changes []change
+	rows    []rowChange
 	events  []Event
 
 	accounts      []proto.Message // new records for Accounts
@@ -102,6 +103,7 @@ func (b *batch) commit() error {
 		for _, c := range b.changes {
 			s.active.update(c.before, c.after)
 		}
+		s.active.countRows(b.rows)
 		if slices.ContainsFunc(b.events, func(e Event) bool { return e.Kind == DefinitionEvent }) {
 			s.definitionsVersion.Add(1)
 		}
@@ -118,7 +120,7 @@ func (b *batch) commit() error {
 		s.cfg.Publish(b.events)
 	}
 	b.writes, b.bytes, b.dirty, b.changes, b.events = nil, 0, false, nil, nil
-	b.accounts, b.droppedTokens = nil, nil
+	b.accounts, b.droppedTokens, b.rows = nil, nil, nil
 	return nil
 }
 

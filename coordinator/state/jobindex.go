@@ -53,7 +53,8 @@ type jobIndex struct {
 	byCreation   map[phaseOf]*timeline
 	byQueueTime  timeline                           // jobs that wait for a site
 	openAttempts map[string]map[string]*OpenAttempt // by site and job
-	counts       map[phaseOf]int                    // of all jobs that are neither archived nor deleted
+	counts       phaseCounts                        // of all jobs that are neither archived nor deleted
+	listed       phaseCounts                        // see CountListed
 }
 
 // phaseOf selects the jobs in a phase: of one owner, or of all.
@@ -77,7 +78,7 @@ func (q *ListQuery) inPhase(p uws.Phase) phaseOf {
 
 func newJobIndex() *jobIndex {
 	return &jobIndex{byID: map[string]*ActiveJob{}, byCreation: map[phaseOf]*timeline{},
-		openAttempts: map[string]map[string]*OpenAttempt{}, counts: map[phaseOf]int{}}
+		openAttempts: map[string]map[string]*OpenAttempt{}, counts: phaseCounts{}, listed: phaseCounts{}}
 }
 
 // buildJobIndex reads the records that apply_jobindex.go writes.
@@ -89,6 +90,9 @@ func buildJobIndex(txn *scan.Txn) (*jobIndex, error) {
 	}
 	for _, ended := range counted {
 		x.count(&Job{Owner: ended.Owner, Phase: ended.Phase}, int(ended.Count))
+	}
+	if err := x.replaceJobsByRows(v, counted); err != nil {
+		return nil, err
 	}
 
 	var active []*ActiveJob
@@ -162,10 +166,9 @@ func (x *jobIndex) count(j *Job, n int) {
 	if !isListed(j) {
 		return
 	}
-	for _, k := range phasesOf(uws.Phase(intern(j.Phase)), intern(j.Owner)) {
-		if x.counts[k] += n; x.counts[k] == 0 {
-			delete(x.counts, k)
-		}
+	x.counts.add(phase(j), j.Owner, n)
+	if j.Sweep == "" {
+		x.listed.add(phase(j), j.Owner, n)
 	}
 }
 
@@ -245,13 +248,7 @@ func (x *jobIndex) list(q ListQuery, from int64, p uws.Phase, limit int) memoryS
 func (v *View) CountJobs(q ListQuery) map[string]int {
 	v.store.mu.RLock()
 	defer v.store.mu.RUnlock()
-	found := map[string]int{}
-	for _, p := range uws.Phases {
-		if n := v.store.active.counts[q.inPhase(p)]; n > 0 {
-			found[string(p)] = n
-		}
-	}
-	return found
+	return v.store.active.counts.of(q)
 }
 
 // Active returns a job that has not ended; nil if it has ended or does not exist.

@@ -84,16 +84,10 @@ func (l *mergedList) addNextSweep(page *JobPage) error {
 }
 
 func (s *Sweep) hasRowsIn(phase string) bool {
-	switch uws.Phase(phase) {
-	case uws.Archived:
+	if uws.Phase(phase) == uws.Archived {
 		return s.Expired
-	case uws.Suspended: // these rows count as running
-		return false
-	case uws.Queued:
-		return s.WithoutJob()+s.Counts.GetQueued() > 0
 	}
-	n := s.Counts.counter(phase)
-	return n != nil && *n > 0
+	return s.RowsIn(uws.Phase(phase)) > 0
 }
 
 // hasWords reports whether all words of a search are in the name, the code or the id of a sweep.

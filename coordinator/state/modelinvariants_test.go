@@ -161,6 +161,9 @@ func describe(m *jobIndex) string {
 	for _, k := range slices.SortedFunc(maps.Keys(m.counts), byName) {
 		fmt.Fprintf(&b, "%v: %d jobs\n", k, m.counts[k])
 	}
+	for _, k := range slices.SortedFunc(maps.Keys(m.listed), byName) {
+		fmt.Fprintf(&b, "%v: %d listed\n", k, m.listed[k])
+	}
 	for _, site := range slices.Sorted(maps.Keys(m.openAttempts)) {
 		for _, job := range slices.Sorted(maps.Keys(m.openAttempts[site])) {
 			fmt.Fprintf(&b, "%s: %+v\n", site, *m.openAttempts[site][job])

@@ -42,6 +42,17 @@ func TestPassOfPausedSweep(t *testing.T) {
 
 			w.ok(&command.ReturnLease{Job: job.Id, Epoch: 1, Site: site})
 			w.phase(job.Id, "ABORTED")
+
+			for _, when := range []string{"before", "after"} {
+				w.view(func(v *View) error {
+					got := v.CountListed(ListQuery{Owner: job.Owner})
+					if len(got) != 1 || got["QUEUED"] != 1 {
+						t.Errorf("%s a restart, the list counts %v; want the waiting row, and not its aborted job", when, got)
+					}
+					return nil
+				})
+				w.reopen()
+			}
 		})
 	}
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -17,6 +18,21 @@ func (s *Sweep) IsVisible() bool { return s.GetGeneration() > 0 && !s.Deleted }
 func (s *Sweep) WithoutJob() uint32 {
 	c := s.Counts
 	return s.Rows - c.GetQueued() - c.GetRunning() - c.GetHeld() - c.GetCompleted() - c.GetFailed() - c.GetAborted()
+}
+
+// RowPhases are the phases in which the rows of a sweep are counted, those that have ended first.
+var RowPhases = []uws.Phase{uws.Completed, uws.Error, uws.Aborted, uws.Held, uws.Executing, uws.Queued}
+
+// RowsIn returns how many rows users see in a phase. Rows without a job wait, and suspended ones count as running.
+func (s *Sweep) RowsIn(p uws.Phase) int {
+	if s.Counts == nil || !slices.Contains(RowPhases, p) {
+		return 0
+	}
+	rows := *s.Counts.counter(string(p))
+	if p == uws.Queued {
+		rows += s.WithoutJob()
+	}
+	return int(rows)
 }
 
 // HasWork reports whether a sweep has rows that wait, run or may be outdated. If it has none,

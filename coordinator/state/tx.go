@@ -39,6 +39,7 @@ type tx struct {
 	clusterMeta *Meta                 // id and authority of the cluster, when the command sets them
 	level       *command.FeatureLevel // when the command sets it
 	changes     []change
+	rows        []rowChange
 	events      []Event
 
 	accounts      []proto.Message // new records for Accounts
@@ -177,6 +178,7 @@ func (t *tx) moveToBatch() error {
 	}
 	b.bytes += bytes
 	b.changes = append(b.changes, t.changes...)
+	b.rows = append(b.rows, t.rows...)
 	b.events = append(b.events, t.events...)
 	b.accounts = append(b.accounts, t.accounts...)
 	b.droppedTokens = append(b.droppedTokens, t.droppedTokens...)

@@ -104,7 +104,7 @@ func newOverview(found *attention.Overview, root string, all bool) *overview {
 }
 
 func newFederation(all *attention.Federation) *federation {
-	jobs := func(p uws.Phase) int64 { return int64(all.Jobs[string(p)]) }
+	jobs := func(p uws.Phase) int64 { return int64(all.Listed[string(p)]) }
 	f := &federation{
 		LastBackup: all.LastBackup, WaitingSince: all.WaitingSince,
 		Running: jobs(uws.Executing), Waiting: jobs(uws.Queued), Held: jobs(uws.Held),
