@@ -46,13 +46,21 @@ type Query struct {
 	scriptFile string // set by selectScripts
 }
 
+// CheckSize refuses texts that are too long for a search.
+func (q *Query) CheckSize() error {
+	if max(len(q.Search), len(q.Label), len(q.Input)) > maxSearch {
+		return fmt.Errorf("%w: the search has more than %d bytes", command.ErrInvalid, maxSearch)
+	}
+	return nil
+}
+
 // stateQuery returns the query for the jobs that p may see. none is true if there cannot be any.
 func (s *Service) stateQuery(p auth.Principal, q *Query) (query state.ListQuery, none bool, err error) {
 	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
 		return query, false, err
 	}
-	if max(len(q.Search), len(q.Label), len(q.Input)) > maxSearch {
-		return query, false, fmt.Errorf("%w: the search has more than %d bytes", command.ErrInvalid, maxSearch)
+	if err := q.CheckSize(); err != nil {
+		return query, false, err
 	}
 	readsAll := s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster) == nil
 	query = state.ListQuery{
@@ -141,8 +149,8 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 }
 
 // Counts returns how many jobs that p may see are in each phase, without archived ones. Phases without jobs are missing.
-// With an owner, it counts only the jobs of this owner. Jobs are not counted by code, so a token that is limited to
-// codes gets no counts.
+// A sweep counts with its rows, in place of their jobs. With an owner, it counts only the jobs of this owner. Jobs are
+// not counted by code, so a token that is limited to codes gets no counts.
 func (s *Service) Counts(ctx context.Context, p auth.Principal, owner string) (map[string]int, error) {
 	counts := map[string]int{}
 	query, none, err := s.stateQuery(p, &Query{Owner: owner})
@@ -150,7 +158,7 @@ func (s *Service) Counts(ctx context.Context, p auth.Principal, owner string) (m
 		return counts, err
 	}
 	err = s.view(ctx, func(v *state.View) error {
-		counts = v.CountJobs(query)
+		counts = v.CountListed(query)
 		return nil
 	})
 	return counts, err

@@ -21,6 +21,11 @@ import (
 	"consort/shared/uws"
 )
 
+var wholeSweepSettings = []string{setting.NotifyField, setting.DestroyField}
+
+// RetryChanges reports whether a retry can change a setting.
+func RetryChanges(field string) bool { return !slices.Contains(wholeSweepSettings, field) }
+
 // Retry gives new jobs to the rows that did not complete, with other values if the request has some.
 func (s *Service) Retry(
 	ctx context.Context, p auth.Principal, name string, r userapi.RetrySweep,
@@ -28,7 +33,7 @@ func (s *Service) Retry(
 	if err := cmp.Or(checkSettingFields(r.Settings), checkLimits(r.SweepLimits)); err != nil {
 		return nil, err
 	}
-	for _, field := range []string{setting.NotifyField, setting.DestroyField} {
+	for _, field := range wholeSweepSettings {
 		if r.Settings[field] != nil {
 			return nil, fmt.Errorf("%w: %s applies to the whole sweep, so a retry cannot change it", command.ErrInvalid, field)
 		}
@@ -77,6 +82,10 @@ func (s *Service) retry(
 	isNewVersion := change.Version != old.Record.DefinitionVersion
 	isNewCode := isNewVersion && !n.isNextRound()
 	waitersChange := isNewCode || old.Record.HasStopped() // else they would fail like the first rows
+	if r.ChangesWaiting != nil {
+		waitersChange = isNewCode || *r.ChangesWaiting && len(changes)+len(r.Settings) > 0
+		rows = old.withWaiting(rows)
+	}
 	rows = slices.DeleteFunc(rows, func(i int) bool {
 		return old.plan.Rows[i].IsSurplus || !old.Row(i).HasFailed() && (!waitersChange || !old.Row(i).isUnstarted())
 	})
@@ -124,6 +133,17 @@ func (s *Service) retry(
 	return change, s.save(ctx, p, n, change)
 }
 
+// withWaiting returns some rows and all that wait, in their order.
+func (s *Sheet) withWaiting(rows []int) []int {
+	for i := range s.Len() {
+		if s.Row(i).isUnstarted() {
+			rows = append(rows, i)
+		}
+	}
+	slices.Sort(rows)
+	return slices.Compact(rows)
+}
+
 // retryRowsAtSites decides about the waiting rows that sites have, and may have started. They keep their jobs unless the
 // user asks for another version. It returns the rows that get new jobs.
 func (s *Service) retryRowsAtSites(
@@ -149,10 +169,15 @@ func (s *Service) retryRowsAtSites(
 func (n *saving) changeRows(rows []int, changes map[string][]string, r *userapi.RetrySweep) error {
 	next, shared, bytes := *n.old.plan, sharedChanges{}, 0
 	n.plan, n.rows, next.Rows, next.Key = &next, rows, slices.Clone(next.Rows), r.Key
+	fixed := maps.Clone(changes)
+	maps.DeleteFunc(fixed, func(name string, _ []string) bool { return slices.Contains(next.Columns, name) })
 	for _, i := range rows {
-		row := &next.Rows[i]
+		row, own := &next.Rows[i], changes
+		if r.ChangesWaiting != nil && n.old.Row(i).isUnstarted() {
+			own = fixed
+		}
 		row.Since = n.generation
-		row.Changes = shared.of(withChange(row.Changes, changes))
+		row.Changes = shared.of(withChange(row.Changes, own))
 		row.Settings = shared.of(withChange(row.Settings, r.Settings))
 		if bytes += row.size(); bytes > maxValueBytes {
 			return errValuesTooLarge
@@ -208,11 +233,13 @@ func (s *Service) withoutFailedInputs(
 	return rows, nil
 }
 
+const secretsExpired = "the secrets of the sweep have expired; submit it again"
+
 // checkRetry checks the rows of a retry with the rights of their owner, and returns doubts.
 func (s *Service) checkRetry(ctx context.Context, n *saving, allowsRetracted bool) (doubts []string, err error) {
 	record := n.old.Record
 	if record.Expired && len(n.plan.Secrets) > 0 {
-		return nil, fmt.Errorf("%w: the secrets of the sweep have expired; submit it again", command.ErrInvalid)
+		return nil, fmt.Errorf("%w: %s", command.ErrInvalid, secretsExpired)
 	}
 	owner := s.cfg.Guard.ActingFor(record.Owner)
 	c := &rowChecker{jobs: s.cfg.Jobs, caller: owner, published: n.published, plan: n.plan, existing: record.Id}

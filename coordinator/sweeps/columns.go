@@ -108,7 +108,7 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 	}
 	c.Cell = func(row int) string {
 		d := s.DefinitionOf(row)
-		if s.plan.HasVersions && !isResource(name) && d.Parameter(name) == nil && d.Input(name) == nil {
+		if s.plan.HasVersions && !hasName(d, name) {
 			return ""
 		}
 		items := s.plan.value(&s.plan.Rows[row], name)

@@ -21,14 +21,14 @@ func (n *saving) checkInPlace() error {
 		wasAtSite := row.Site != "" || row.stored.GetGone()
 		isNew := had == nil || had.Number != place.Number || place.IsNextRoundOf(had)
 		if wasAtSite && !isNew {
-			return fmt.Errorf("%w: nothing was changed. %s", command.ErrInvalid, InPlaceAdvice(n.name))
+			return fmt.Errorf("%w: nothing was changed. %s", command.ErrInvalid, inPlaceAdvice(n.name))
 		}
 	}
 	return nil
 }
 
-// InPlaceAdvice says how to retry the rows of a sweep that runs in place.
-func InPlaceAdvice(name string) string {
+// inPlaceAdvice says how to retry the rows of a sweep that runs in place.
+func inPlaceAdvice(name string) string {
 	return "Rows that run in place can only be restarted with your signing key. On the machine that submitted " +
 		"them, run: consort sweep retry " + name
 }

@@ -117,11 +117,13 @@ func (m *merger) start(r planRow, origin int) {
 	m.next.Rows = append(m.next.Rows, r)
 }
 
-// alignColumns refuses other columns than the sweep has, except for resources. next gets the order of the old ones.
+// alignColumns refuses other columns than the sweep has, except for resources and for values that retries have made
+// differ. next gets the order of the old ones.
 func (m *merger) alignColumns() error {
 	old, asked := m.old.plan.Columns, m.asked.Columns
+	mayJoin := func(name string) bool { return isResource(name) || slices.Contains(m.old.changed, name) }
 	essential := func(names []string) []string {
-		return slices.DeleteFunc(slices.Sorted(slices.Values(names)), isResource)
+		return slices.DeleteFunc(slices.Sorted(slices.Values(names)), mayJoin)
 	}
 	if !slices.Equal(essential(old), essential(asked)) {
 		return fmt.Errorf("%w: the sweep %s %s; choose another name, or delete it first",

@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/returned"
+	"consort/shared/setting"
 	"consort/shared/sweep"
 	"consort/shared/units"
 	"consort/shared/userapi"
@@ -198,9 +199,15 @@ func (s *Service) versionOfRetry(old *Sheet, version string) (*definitions.Publi
 	return published, nil
 }
 
-// isDropped reports whether all rows have a value for a name that a version of the code does not know.
+// isDropped reports whether a submit or a retry has given a fixed value that a version of the code does not know.
 func (s *Sheet) isDropped(d *definition.Definition, name string) bool {
-	return s.plan.Fixed[name] != nil && !isResource(name) && d.Parameter(name) == nil && d.Input(name) == nil
+	isGiven := s.plan.Fixed[name] != nil || name != setting.RunLimitField && slices.Contains(s.changed, name)
+	return isGiven && !hasName(d, name)
+}
+
+// hasName reports whether the jobs of a version can be given a value with a name.
+func hasName(d *definition.Definition, name string) bool {
+	return isResource(name) || d.Parameter(name) != nil || d.Input(name) != nil
 }
 
 // otherVersions counts the rows that keep a job of another version than the sweep gets.

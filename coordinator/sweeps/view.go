@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 // Summary returns what lists show of a sweep that p may read.
@@ -25,7 +26,6 @@ func (s *Service) describeScript(p auth.Principal, view *userapi.Sweep) {
 }
 
 func summary(r *state.Sweep) userapi.Sweep {
-	c := r.Counts
 	return userapi.Sweep{
 		ID: r.Id, Name: r.Name, Owner: r.Owner, Definition: r.Definition, DefinitionVersion: r.DefinitionVersion,
 		Varies: r.Varies, Phase: string(r.Phase()), Version: r.Version, Reason: cmp.Or(whyHeldBack(r), r.Problem),
@@ -33,8 +33,8 @@ func summary(r *state.Sweep) userapi.Sweep {
 		Created: state.Time(r.CreatedUs), Ended: state.Time(r.EndedUs),
 		SlurmArray: r.SlurmArray, NoSlurmArray: r.NoSlurmArray,
 		Counts: userapi.SweepCounts{
-			Rows: int(r.Rows), Waiting: int(r.WithoutJob() + c.GetQueued()), Running: int(c.GetRunning()),
-			Held: int(c.GetHeld()), Completed: int(c.GetCompleted()), Failed: int(c.GetFailed()), Aborted: int(c.GetAborted()),
+			Rows: int(r.Rows), Waiting: r.RowsIn(uws.Queued), Running: r.RowsIn(uws.Executing), Held: r.RowsIn(uws.Held),
+			Completed: r.RowsIn(uws.Completed), Failed: r.RowsIn(uws.Error), Aborted: r.RowsIn(uws.Aborted),
 		},
 	}
 }
@@ -43,6 +43,7 @@ func summary(r *state.Sweep) userapi.Sweep {
 func (s *Sheet) View() userapi.Sweep {
 	view := summary(s.Record)
 	view.Values, view.Failures, view.Notes = s.fixedValues(), s.failures(), s.Notes()
+	_, view.Differing = s.fixedNow()
 	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), state.Time(s.destructionUs)
 	if s.Record.HasWork() && whyHeldBack(s.Record) == "" {
 		view.SecondsLeft = s.secondsPerRow() * (float64(view.Counts.Waiting) + float64(view.Counts.Running)/2)
@@ -50,14 +51,15 @@ func (s *Sheet) View() userapi.Sweep {
 	return view
 }
 
-// Settings returns the settings of all rows, by their fields of UWS.
+// Settings returns the settings of the last submit, by their fields of UWS.
 func (s *Sheet) Settings() map[string][]string { return maps.Clone(s.plan.Settings) }
 
 // fixed returns the values of all rows as a submit gives them, without secrets. The files are those of these values.
 // URLs keep their keys, so this is only for the owner.
 func (s *Sheet) fixed() (values map[string][]string, files map[string]userapi.SweepFile) {
 	values, files = map[string][]string{}, map[string]userapi.SweepFile{}
-	for name, items := range s.plan.Fixed {
+	fixed, _ := s.fixedNow()
+	for name, items := range fixed {
 		for i, it := range items {
 			text := cmp.Or(it.URL, it.Text)
 			if it.SHA256 != "" {
@@ -81,10 +83,11 @@ func (p *plan) fileView(it item) userapi.SweepFile {
 	return userapi.SweepFile{Size: it.Size, Members: members}
 }
 
-// fixedValues returns the parameters, inputs and resources that all rows were given, and the defaults of parameters.
+// fixedValues returns the parameters, inputs and resources that are the same in all rows, with the defaults of parameters.
 func (s *Sheet) fixedValues() (all []userapi.Parameter) {
+	fixed, differing := s.fixedNow()
 	for _, p := range s.Definition.Parameters {
-		v := userapi.Parameter{Name: p.Name, Values: s.texts(0, p.Name, s.plan.Fixed[p.Name]), Secret: p.Secret, Unit: p.Unit}
+		v := userapi.Parameter{Name: p.Name, Values: s.texts(0, p.Name, fixed[p.Name]), Secret: p.Secret, Unit: p.Unit}
 		isGiven := v.Values != nil ||
 			slices.ContainsFunc(s.plan.Secrets, func(given secret) bool { return given.Name == p.Name })
 		if v.Default = !isGiven; v.Default && !p.Secret {
@@ -94,12 +97,14 @@ func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 			all = append(all, v)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.plan.Fixed)) {
+	for _, name := range slices.Sorted(maps.Keys(fixed)) {
 		if s.Definition.Parameter(name) == nil {
-			all = append(all, userapi.Parameter{Name: name, Values: s.texts(0, name, s.plan.Fixed[name])})
+			all = append(all, userapi.Parameter{Name: name, Values: s.texts(0, name, fixed[name])})
 		}
 	}
-	return slices.DeleteFunc(all, func(p userapi.Parameter) bool { return s.isOfSomeVersions(p.Name) })
+	return slices.DeleteFunc(all, func(p userapi.Parameter) bool {
+		return s.isOfSomeVersions(p.Name) || slices.Contains(differing, p.Name)
+	})
 }
 
 // SameInAllRows returns the fixed values that no retry has changed.

@@ -62,7 +62,7 @@ type Setting struct {
 	// Group joins settings that can contradict each other. If a user gives one of them, none of them is repeated.
 	Group    string
 	Personal bool // it is repeated only for the owner of the job
-	Once     bool // it is never repeated
+	Once     bool // a job that is run again does not get it
 
 	access
 	typed func(text string) ([]string, error) // converts what people type to values of Field; nil: they are the same

@@ -7,7 +7,7 @@ import (
 )
 
 // Short rounds numbers to some significant digits. It keeps more if three digits of their spread need that, as with
-// Julian dates. Other texts stay as they are.
+// Julian dates, and all digits before the point of a number below 10⁹. Other texts stay as they are.
 func Short(texts []string, digits int) []string {
 	low, high := math.Inf(1), math.Inf(-1)
 	for _, text := range texts {
@@ -21,7 +21,11 @@ func Short(texts []string, digits int) []string {
 	short := slices.Clone(texts)
 	for i, text := range texts {
 		if x, err := strconv.ParseFloat(text, 64); err == nil {
-			if rounded := strconv.FormatFloat(x, 'g', digits, 64); len(rounded) < len(text) {
+			kept := digits
+			if size := math.Abs(x); size >= 1 && size < 1e9 {
+				kept = max(digits, Magnitude(x)+1)
+			}
+			if rounded := strconv.FormatFloat(x, 'g', kept, 64); len(rounded) < len(text) {
 				short[i] = rounded
 			}
 		}

@@ -190,6 +190,9 @@ type Sweep struct {
 	Users       []string       `json:"users,omitempty"`       // who else can read it; only for its owner
 	Groups      []string       `json:"groups,omitempty"`
 
+	// Differing names the fixed values that retries have changed in only some rows. The table has them, and Values has not.
+	Differing []string `json:"differing,omitempty"`
+
 	// DefinitionVersion is that of the rows that start from now on. Versions are those that all rows have.
 	Versions     []SweepVersion `json:"versions,omitempty"`
 	NewerVersion string         `json:"newerVersion,omitempty"` // than DefinitionVersion, if there is one
@@ -284,6 +287,10 @@ type RetrySweep struct {
 	// Without allowRetracted, a retracted input of a row that would get a job is refused.
 	AllowRetracted bool `json:"allowRetracted,omitempty"`
 	SweepLimits
+
+	// ChangesWaiting is for pages, whose Where names a group of failed rows. It says whether all rows that wait get the
+	// changes too, except those of values that vary. With another version, they always do.
+	ChangesWaiting *bool `json:"-"`
 }
 
 // KeepSweep is the body of PUT /api/v1/sweeps/{name}/destruction.

@@ -148,6 +148,7 @@ func (a *App) printSweep(s *userapi.Sweep) error {
 		{"Versions", versionsText(s)}, {"Newer version", s.NewerVersion},
 		{"Owner", s.Owner}, {"Phase", s.Phase}, {"Limits", sweepLimitsText(s)},
 		{"Reason", s.Reason}, {"Rows", fmt.Sprint(s.Counts.Rows, ": ", countsText(s.Counts))}, {"Varies", s.Varies},
+		{"Differs after retries", strings.Join(s.Differing, ", ")},
 		{"Inputs from", strings.Join(s.Sources, ", ")}, {"Time left", timeLeftText(s)}, {"Core time", used},
 		{"Created (UTC)", timeText(s.Created)}, {"Ended (UTC)", timeText(s.Ended)},
 		{"Kept until (UTC)", timeText(s.Destruction)},

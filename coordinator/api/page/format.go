@@ -174,6 +174,29 @@ func PlainError(message string) string {
 	})
 }
 
+// timeWithoutYear is how near a time must be to be shown without its year.
+const timeWithoutYear = 300 * 24 * time.Hour
+
+// ParseShownTime reads a time in UTC as the pages write it, such as "8 Jan", "8 Jan 14:30" or "8 Jan 2026". Without a
+// year, it is the first such time that a list of the past would show so.
+func ParseShownTime(text string, now time.Time) (t time.Time, ok bool) {
+	text = strings.Join(strings.Fields(text), " ")
+	for _, day := range []string{"2 Jan", "2 January"} {
+		for _, hour := range []string{"", " 15:04"} {
+			if t, err := time.Parse(day+" 2006"+hour, text); err == nil {
+				return t, true
+			}
+			earliest := now.Add(-timeWithoutYear).UTC().Truncate(24 * time.Hour)
+			for year := earliest.Year(); year <= earliest.Year()+1; year++ {
+				if t, err := time.Parse("2006 "+day+hour, fmt.Sprint(year, " ", text)); err == nil && !t.Before(earliest) {
+					return t, true
+				}
+			}
+		}
+	}
+	return time.Time{}, false
+}
+
 // timeElement returns a time in UTC. A script adds the local time as a title.
 func timeElement(t time.Time) template.HTML {
 	if t.IsZero() {
@@ -181,7 +204,7 @@ func timeElement(t time.Time) template.HTML {
 	}
 	t = t.UTC()
 	layout := "2 Jan 15:04"
-	if time.Since(t).Abs() > 300*24*time.Hour {
+	if time.Since(t).Abs() > timeWithoutYear {
 		layout = "2 Jan 2006"
 	}
 	return template.HTML(fmt.Sprintf(`<time datetime="%s">%s</time>`, t.Format(time.RFC3339), t.Format(layout)))

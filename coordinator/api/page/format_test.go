@@ -8,6 +8,19 @@ import (
 	"consort/coordinator/api/page"
 )
 
+func TestParseShownTime(t *testing.T) {
+	now := time.Date(2027, 1, 10, 12, 0, 0, 0, time.UTC)
+	for text, want := range map[string]string{
+		"8 Jan": "2027-01-08 00:00:00", "8 jan  14:30": "2027-01-08 14:30:00", "24 Dec": "2026-12-24 00:00:00",
+		"1 February": "2027-02-01 00:00:00", "8 Jan 2020": "2020-01-08 00:00:00", "7d": "", "32 Jan": "",
+	} {
+		got, ok := page.ParseShownTime(text, now)
+		if ok != (want != "") || ok && got.Format(time.DateTime) != want {
+			t.Errorf("%q: got %v, %v, want %q", text, got, ok, want)
+		}
+	}
+}
+
 func TestDuration(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		-time.Second: "0 s", 0: "0 s", 40 * time.Millisecond: "0 s", 340 * time.Millisecond: "0.3 s",

@@ -1,12 +1,15 @@
 package page
 
 import (
+	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"consort/coordinator/api/request"
 	"consort/coordinator/state"
 	"consort/shared/uws"
+	"consort/shared/value"
 )
 
 // SweepPath returns the address of the page of a sweep. Only its owner can use its name alone.
@@ -30,17 +33,11 @@ func (c RowCount) String() string {
 
 // RowCounts returns the phases in which a sweep has rows, those that have ended first.
 func RowCounts(s *state.Sweep) (counts []RowCount) {
-	add := func(phase uws.Phase, rows uint32) {
-		if rows > 0 {
-			counts = append(counts, RowCount{phase, int(rows)})
+	for _, phase := range state.RowPhases {
+		if rows := s.RowsIn(phase); rows > 0 {
+			counts = append(counts, RowCount{phase, rows})
 		}
 	}
-	add(uws.Completed, s.Counts.GetCompleted())
-	add(uws.Error, s.Counts.GetFailed())
-	add(uws.Aborted, s.Counts.GetAborted())
-	add(uws.Held, s.Counts.GetHeld())
-	add(uws.Executing, s.Counts.GetRunning())
-	add(uws.Queued, s.Counts.GetQueued()+s.WithoutJob())
 	return counts
 }
 
@@ -51,6 +48,23 @@ func SweepProgress(s *state.Sweep) string {
 		texts = append(texts, c.String())
 	}
 	return strings.Join(texts, ", ")
+}
+
+// LimitText returns a limit of a sweep as its field shows it.
+func LimitText(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.Itoa(n)
+}
+
+// ParseLimit reads the field for a limit of a sweep. An empty field gives 0, which is no limit.
+func ParseLimit(text string) (int, error) {
+	n, err := value.ParseWhole(cmp.Or(strings.TrimSpace(text), "0"), 32)
+	if err != nil || n < 0 || n > state.MaxRows {
+		return 0, fmt.Errorf("must be a whole number from 1 to %d, or empty for no limit", state.MaxRows)
+	}
+	return int(n), nil
 }
 
 // Count returns a number with a noun, such as "1 row" or "2 rows".

@@ -1,13 +1,17 @@
 package web
 
 import (
+	"html/template"
 	"maps"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/jobs"
 	"consort/shared/value"
@@ -18,12 +22,14 @@ import (
 type filters struct {
 	url.Values
 	order order
+	// Mistakes says what is wrong with the text of some fields, by their names. The list leaves these filters out.
+	Mistakes map[string]string
 }
 
 var sortNames = []string{"sort", "from"}
 
 func readFilters(c *fiber.Ctx) (filters, error) {
-	f := filters{Values: url.Values{}}
+	f := filters{Values: url.Values{}, Mistakes: map[string]string{}}
 	pairs, err := request.Query(c)
 	if err != nil {
 		return f, err
@@ -40,18 +46,43 @@ func readFilters(c *fiber.Ctx) (filters, error) {
 	if f.order, err = parseOrder(f.Get("sort")); err != nil {
 		return f, err
 	}
+	for _, name := range typedFilters {
+		if err := f.check(name); err != nil {
+			f.Mistakes[name] = page.Sentence(httperror.Problems(err)[0].Why) + " The list ignores this filter."
+		}
+	}
 	_, err = f.query()
 	return f, err
+}
+
+// typedFilters are those in whose fields a user can make a mistake.
+var typedFilters = []string{"search", "definition", "label", "param", "input", "after", "before"}
+
+// check returns what is wrong with one filter.
+func (f filters) check(name string) error {
+	q, err := filters{Values: url.Values{name: f.Values[name]}}.query()
+	switch {
+	case err != nil && name == "param":
+		return httperror.BadRequest("a value" + strings.TrimPrefix(httperror.Classify(err).Message, name))
+	case err != nil && (name == "after" || name == "before"):
+		return httperror.BadRequest("write a date such as 8 Jan, 8 Jan 14:30 or 2026-01-08, or an age such as 7d")
+	case err != nil:
+		return err
+	}
+	return q.CheckSize()
 }
 
 // query returns the query for this moment: a time can be given as an age.
 func (f filters) query() (jobs.Query, error) {
 	var pairs request.Pairs
 	for name, values := range f.Values {
-		if slices.Contains(sortNames, name) {
+		if slices.Contains(sortNames, name) || f.Mistakes[name] != "" {
 			continue
 		}
 		for _, value := range values {
+			if t, isTime := page.ParseShownTime(value, time.Now()); isTime && (name == "after" || name == "before") {
+				value = t.Format(time.RFC3339)
+			}
 			tab := slices.IndexFunc(phaseGroups, func(g phaseGroup) bool { return name == "phase" && g.name == value })
 			if tab < 0 {
 				pairs = append(pairs, request.Pair{Name: name, Value: value})
@@ -67,7 +98,7 @@ func (f filters) query() (jobs.Query, error) {
 
 // with returns the filters with another value; "" removes a filter.
 func (f filters) with(name, value string) filters {
-	changed := filters{maps.Clone(f.Values), f.order}
+	changed := filters{maps.Clone(f.Values), f.order, f.Mistakes}
 	if changed.Del(name); value != "" {
 		changed.Set(name, value)
 	}
@@ -90,6 +121,14 @@ func (f filters) narrowed() bool { return len(f.at("").with("phase", "").with("s
 func (f filters) Shared() bool {
 	shared, _ := value.ParseBoolean(f.Get("shared"))
 	return shared
+}
+
+// Invalid returns the attributes of a field that has a mistake. name is one of typedFilters.
+func (f filters) Invalid(name string) template.HTMLAttr {
+	if f.Mistakes[name] == "" {
+		return ""
+	}
+	return template.HTMLAttr(`aria-invalid="true" aria-describedby="` + name + `-error"`)
 }
 
 // HasMore reports whether one of the filters is set that the page hides at first.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"html/template"
+	"net/http"
 	"net/url"
 	"path"
 	"slices"
@@ -111,6 +112,9 @@ func (h *Handlers) getJobs(c *fiber.Ctx) error {
 	}
 	for _, row := range parts[0].Items {
 		p.RowsHTML = append(p.RowsHTML, template.HTML(row.HTML))
+	}
+	if len(f.Mistakes) > 0 {
+		c.Status(http.StatusBadRequest)
 	}
 	return h.pages.Send(c, "jobs", page.Page{
 		Title: "Jobs", Section: "jobs", Content: p,

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
@@ -54,7 +55,7 @@ type sweepWorld struct {
 	alice *coordtest.Browser
 }
 
-func newSweepWorld(t *testing.T, energies string) sweepWorld {
+func newWorldWithSpectrum(t *testing.T) sweepWorld {
 	w := sweepWorld{World: coordtest.NewWorld(t, func(c *coordinator.Config) {
 		c.Definitions = append(c.Definitions,
 			definitions.Folder{Name: "spectrum", FS: fstest.MapFS{"definition.toml": {Data: []byte(spectrum)}}})
@@ -63,6 +64,11 @@ func newSweepWorld(t *testing.T, energies string) sweepWorld {
 		t.Fatal(errors)
 	}
 	w.alice = coordtest.NewBrowser(t, w.Node).Login(coordtest.Alice)
+	return w
+}
+
+func newSweepWorld(t *testing.T, energies string) sweepWorld {
+	w := newWorldWithSpectrum(t)
 	count := fmt.Sprint(len(strings.Fields(energies)))
 	w.alice.Submit("/codes/spectrum", "form.name", "scan", "form.count", count, "energy.vary", "on",
 		"energy.list", energies, "angle.vary", "on", "angle.list", "0.5")
@@ -111,18 +117,21 @@ func TestPageOfASweep(t *testing.T) {
 	page := b.Open(200, "/sweeps/scan")
 	coordtest.CheckHas(t, page, "5 of 6 have ended.", "2 completed", "3 failed", "1 waiting", "&lt;none&gt;",
 		"1 row ran out of memory", `name="resource_memory" value="128 MiB"`, `name="EXECUTIONDURATION" value="1h30m"`,
-		"<code>no &lt;events&gt;</code>", "10⁻¹² cm⁻²", `39.73 <span class="err">± 0.21</span>`, `/results/map"`,
+		"<code>no &lt;events&gt;</code>", ">cm⁻²<", `39.73e-12 <span class="err">± 0.21e-12</span>`, `/results/map"`,
 		`<path class="trace`, ">Failed</text>", ">To come</text>", `<option value="flux" selected>`)
 	for query, want := range map[string]string{
 		"": "1 2 3 4 5 6", "order=desc": "6 5 4 3 2 1", "sort=flux": "2 1 3 4 5 6", "phase=ERROR": "3 4 5",
 		"sort=flux&order=desc": "1 2 3 4 5 6", "where=energy+>+1+and+energy<4": "2 3", "where=flux>1": "",
+		"where=flux>39.73e-12": "1",
 	} {
 		if got := energies(b.Open(200, "/sweeps/scan?"+query)); got != want {
 			t.Errorf("?%s: got the rows %q, want %q", query, got, want)
 		}
 	}
-	coordtest.CheckHas(t, b.Open(400, "/sweeps/scan?where=mass>1"), "there is no column")
+	coordtest.CheckHas(t, b.Open(400, "/sweeps/scan?where=mass>1"), "there is no column", `value="mass&gt;1"`,
+		`aria-invalid="true"`, "Rows 1–6 of 6")
 	filtered := b.Open(200, "/sweeps/alice:scan?phase=COMPLETED")
+	b.Open(200, find(t, filtered, `href="([^"]*)">All files`))
 	table := b.Open(200, find(t, filtered, `href="([^"]*)">CSV`))
 	link := b.Open(200, find(t, filtered, `data-link="([^"]*)"`))
 	sent := w.Get(strings.TrimPrefix(link, w.URL)).Text()
@@ -133,11 +142,11 @@ func TestPageOfASweep(t *testing.T) {
 	w.Want(404, w.Get(strings.TrimPrefix(link, w.URL)+"x"))
 
 	retry := "/sweeps/" + w.sweep().ID + "/retry"
-	where := find(t, page, `(?s)ran out of memory.*?name="form.where" value="([^"]*)"`)
-	coordtest.CheckHas(t, b.Open(200, retry+"?where="+url.QueryEscape(where)), "Retry 1 row", `placeholder="3"`)
-	refused := b.Send(coordtest.Form(retry, "form.where", where, "energy", "much"))
-	coordtest.CheckHas(t, refused.Text(), "Nothing was changed.", `value="much"`)
-	b.Submit(retry, "form.where", where, "resource_memory", "128MiB", "energy", "")
+	where := find(t, page, `(?s)ran out of memory.*?name="rows.where" value="([^"]*)"`)
+	coordtest.CheckHas(t, b.Open(200, retry+"?where="+url.QueryEscape(where)), "Retry 1 row", `name="energy" value="3"`)
+	refused := b.SendFrom(retry, "alice", retry, "rows.where", where, "energy", "much", "was.energy", "3")
+	coordtest.CheckHas(t, refused.Text(), `id="refusal-energy"`, `value="much"`)
+	b.Submit(retry, "rows.where", where, "resource_memory", "128MiB", "energy", "")
 	testenv.WaitFor(t, "the new job of row 3", func() bool {
 		page = b.Open(200, "/sweeps/scan?where=energy=3")
 		return strings.Contains(page, `<th scope="row"><a`)
@@ -160,7 +169,7 @@ func TestRowsKeepTheirPlacesInAnOpenPage(t *testing.T) {
 	events := bufio.NewScanner(answer.Body)
 	events.Buffer(nil, 1<<20)
 	for events.Scan() {
-		if event := strings.ReplaceAll(events.Text(), `\"`, `"`); strings.Contains(event, ">3.00 <") {
+		if event := strings.ReplaceAll(events.Text(), `\"`, `"`); strings.Contains(event, ">3.00e-12 <") {
 			if got := energies(event); got != "1 2" {
 				t.Errorf("after an update, the rows are %q, want 1 2", got)
 			}
@@ -180,7 +189,9 @@ func TestChangesAndRights(t *testing.T) {
 	coordtest.CheckHas(t, alice.Open(200, gathering), `Waits for the sweep <a href="/sweeps/scan">`)
 	bob.Open(404, path)
 
-	coordtest.CheckHas(t, alice.Send(coordtest.Form(path+"/share", "user", "nobody")).Text(), "There is no user")
+	for name, want := range map[string]string{"nobody": "There is no user", " ": "Enter the name", "alice": "owns the sweep"} {
+		coordtest.CheckHas(t, alice.SendFrom(path+"/share", "alice", path+"/share", "user", name).Text(), want, `id="refusal-user"`)
+	}
 	coordtest.CheckHas(t, alice.Open(200, alice.Submit(path+"/share", "user", "bob")), "The user bob")
 	page := bob.Open(200, "/sweeps/alice:scan")
 	if strings.Contains(page, "Abort…") || strings.Contains(page, "/sweeps/next") {
@@ -196,7 +207,11 @@ func TestChangesAndRights(t *testing.T) {
 		alice.Open(200, path+"/"+change)
 	}
 
-	coordtest.CheckHas(t, alice.Send(coordtest.Form(path+"/keep", "until", "2001-01-01")).Text(), "lies in the past")
+	for date, want := range map[string]string{
+		"2001-01-01": "lies in the past", time.Now().Add(48 * time.Hour).Format(time.DateOnly): "already kept until",
+	} {
+		coordtest.CheckHas(t, alice.SendFrom(path+"/keep", "alice", path+"/keep", "until", date).Text(), want, `id="refusal-until"`)
+	}
 	alice.Submit(path+"/keep", "until", "")
 	alice.Submit(path + "/abort")
 	testenv.WaitFor(t, "the end of the sweep", func() bool { return w.sweep().Phase == "ABORTED" })
@@ -298,7 +313,7 @@ func TestRetryWithRetractedInput(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	refused := w.alice.Send(coordtest.Form("/sweeps/next/retry"))
-	coordtest.CheckHas(t, refused.Text(), "was retracted", `name="form.retracted"`)
+	refused := w.form("/sweeps/next/retry").send()
+	coordtest.CheckHas(t, refused.Text(), "was retracted", "tick “Use retracted inputs”", `id="refusal-form.retracted"`)
 	w.alice.Submit("/sweeps/next/retry", "form.retracted", "on")
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
@@ -34,13 +35,14 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	if err := meter.From(f.ctx).Take(min(2*sweeps.Memory(sheet.Record), meter.MaxMemory*3/4)); err != nil {
 		return nil, err
 	}
-	submit, isAllowed := f.Sweeps.Repeat(f.user, sheet)
+	repetition, isAllowed := f.Sweeps.Repeat(f.user, sheet)
 	if !isAllowed {
 		return []definition.Problem{{Why: "only the owner of a sweep can run it again, and not through a portal"}}, nil
 	}
-	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: submit}
+	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: repetition.SubmitSweep}
 	if len(e.Files) > maxFiles {
-		return []definition.Problem{{Why: "that sweep has too many files for a form; use consort sweep submit"}}, nil
+		return []definition.Problem{{Why: "that sweep has more than " + page.Number(maxFiles) + " files, which is too many for one form; " +
+			"upload them in parts, under the same name of the sweep"}}, nil
 	}
 
 	if form.Values[nameField] == nil {
@@ -49,7 +51,11 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	if e.Pair {
 		form.Add("form.pair", "on")
 	}
+	e.addOptions(id)
 	e.addSettings()
+	for _, name := range repetition.Uncorrected {
+		e.addProblem(name, "retries have changed this value in only some rows, which this form cannot show; check it")
+	}
 	for _, name := range slices.Sorted(maps.Keys(e.Values)) {
 		e.addValues(name, e.Values[name])
 	}
@@ -76,12 +82,20 @@ func (e *earlierSweep) addProblem(name, why string) {
 	}
 }
 
+func (e *earlierSweep) addOptions(id string) {
+	parallel, failures := page.LimitText(*e.Parallel), page.LimitText(*e.MaxFailures)
+	e.form.Add(parallelField, parallel)
+	e.form.Add(failuresField, failures)
+	e.form.Add("form.limits", id+"/"+parallel+"/"+failures)
+	if e.Reuse {
+		e.form.Add("form.reuse", "on")
+	}
+}
+
 func (e *earlierSweep) addSettings() {
 	for _, s := range setting.All {
 		for _, text := range e.Settings[s.Field] {
-			if !s.Once {
-				e.form.Add(s.Field, text)
-			}
+			e.form.Add(s.Field, text)
 		}
 	}
 }

@@ -65,6 +65,8 @@ type sweepFields struct {
 	Tally       *tally // nil unless something varies
 	CanPair     bool
 	sweepOptions
+
+	ParallelError, FailuresError string
 }
 
 // earlierJob is the job that is run again.
@@ -148,7 +150,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 	}
 
 	f.addSettings(p, a, errors)
-	f.addSweep(p, a, problems, errors[nameField])
+	f.addSweep(p, a, problems, errors)
 	p.Problems = f.summary(problems)
 	p.Earlier = f.earlierJob(len(changes))
 	f.restrictToSigned(p)
@@ -156,11 +158,12 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 }
 
 // addSweep adds the fields of a sweep to a page.
-func (f *codeForm) addSweep(p *formPage, a *answers, problems []definition.Problem, nameError string) {
+func (f *codeForm) addSweep(p *formPage, a *answers, problems []definition.Problem, errors map[string]string) {
 	p.Sweep = sweepFields{
 		Replace: a.replace, Table: a.table, Tally: a.tally, Example: "row",
 		CanPair: len(f.code.Inputs) > 1, sweepOptions: a.options,
-		Name: field{ID: fieldID(nameField), Name: nameField, Value: a.name, Error: nameError},
+		Name:          field{ID: fieldID(nameField), Name: nameField, Value: a.name, Error: errors[nameField]},
+		ParallelError: errors[parallelField], FailuresError: errors[failuresField],
 	}
 	for _, in := range f.code.Inputs[:min(len(f.code.Inputs), 1)] {
 		p.Sweep.Example += "," + in.Name
@@ -174,7 +177,7 @@ func (f *codeForm) addSweep(p *formPage, a *answers, problems []definition.Probl
 		} else if problem.Name != tableField && problem.Name != tableUpload {
 			continue
 		}
-		p.Sweep.TableErrors = append(p.Sweep.TableErrors, page.Sentence(problem.Why))
+		p.Sweep.TableErrors = append(p.Sweep.TableErrors, page.Sentence(page.ForBrowser(problem.Why)))
 	}
 
 	if a.tally != nil && a.tally.Counted {
@@ -200,19 +203,16 @@ func problemText(p definition.Problem) string {
 	case p.Why == "":
 		return "is wrong"
 	}
-	return p.Why
+	return page.ForBrowser(p.Why)
 }
 
 // summary returns the problems with links to their fields.
 func (f *codeForm) summary(problems []definition.Problem) []formProblem {
 	var all []formProblem
 	for _, p := range problems {
-		shown := formProblem{Name: p.Name, Text: problemText(p) + "."}
+		shown := formProblem{Name: page.FieldLabel(f.code, p.Name), Text: problemText(p) + "."}
 		if p.Name == "" {
 			shown.Text = strings.TrimSpace(sentence(p))
-		}
-		if i := slices.IndexFunc(setting.All, func(s setting.Setting) bool { return s.Field == p.Name }); i >= 0 {
-			shown.Name = cmp.Or(setting.All[i].Title, p.Name)
 		}
 		if f.hasField(p.Name) {
 			shown.Anchor = fieldID(p.Name)
@@ -220,6 +220,10 @@ func (f *codeForm) summary(problems []definition.Problem) []formProblem {
 		switch {
 		case p.Name == nameField:
 			shown.Name, shown.Anchor = "Name", fieldID(nameField)
+		case p.Name == parallelField:
+			shown.Name, shown.Anchor = "Rows at once", fieldID(p.Name)
+		case p.Name == failuresField:
+			shown.Name, shown.Anchor = "Stop after", fieldID(p.Name)
 		case p.Name == tableField || p.Name == tableUpload:
 			shown.Name, shown.Anchor = "Table", fieldID(tableField)
 		case isTablePlace(p.Name):

@@ -195,6 +195,9 @@ func (c *call) sweepLine(code *definition.Definition, s *submit) string {
 	if s.Pair {
 		flags = append(flags, "--pair")
 	}
+	if s.Reuse {
+		flags = append(flags, "--reuse")
+	}
 	if s.Parallel != nil {
 		flags = append(flags, fmt.Sprint("--parallel ", *s.Parallel))
 	}

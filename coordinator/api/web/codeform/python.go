@@ -61,6 +61,9 @@ func (c *call) pythonSweep(code *definition.Definition, s *submit) string {
 	if s.Pair {
 		arguments = append(arguments, "pair=True")
 	}
+	if s.Reuse {
+		arguments = append(arguments, "reuse=True")
+	}
 	if s.Parallel != nil {
 		arguments = append(arguments, fmt.Sprint("parallel=", *s.Parallel))
 	}

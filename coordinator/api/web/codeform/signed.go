@@ -6,7 +6,6 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/shared/definition"
-	"consort/shared/setting"
 )
 
 // signedJob is what the form of a script or a reproduction shows in place of the fields that its owner has signed.
@@ -39,20 +38,10 @@ func (f *codeForm) restrictToSigned(p *formPage) {
 	}
 
 	p.Settings = slices.DeleteFunc(p.Settings, func(shown field) bool {
-		isSigned := f.isSignedSetting(shown.Name)
+		isSigned := page.IsSignedSetting(f.code, shown.Name)
 		if isSigned && shown.Kind == "text" {
 			p.SignedSettings = append(p.SignedSettings, shown)
 		}
 		return isSigned
 	})
-}
-
-func (f *codeForm) isSignedSetting(name string) bool {
-	switch name {
-	case setting.SiteField, setting.AvoidSiteField:
-		return f.code.HasSignedSites()
-	case setting.RunLimitField, setting.MoreMemoryField:
-		return f.code.IsLeftToSlurm()
-	}
-	return f.code.IsLeftToSlurm() && strings.HasPrefix(name, definition.ResourcePrefix)
 }

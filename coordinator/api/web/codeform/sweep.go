@@ -27,7 +27,6 @@ import (
 	"consort/shared/setting"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
-	"consort/shared/value"
 )
 
 // A sweep has these fields, besides those of vary.go and table.go:
@@ -35,33 +34,68 @@ import (
 //	form.name     its name
 //	form.replace  is set if rows that differ from those of the sweep with this name run again
 //	form.count    the number of jobs that the button Run names
-//	form.pair, form.parallel, form.failures  see sweepOptions
-const nameField = "form.name"
+//	form.pair, form.reuse, form.parallel, form.failures, form.limits  see sweepOptions
+const (
+	nameField     = "form.name"
+	parallelField = "form.parallel"
+	failuresField = "form.failures"
+)
 
 // unsentSHA256 stands for a file that is not stored yet. Any SHA-256 will do for a count.
 var unsentSHA256 = strings.Repeat("0", 64)
 
 // sweepOptions are as the user has typed them.
 type sweepOptions struct {
-	Pair                  bool
+	Pair, Reuse           bool
 	Parallel, MaxFailures string
+	// Limits is ID/PARALLEL/FAILURES of the sweep that is run again, as the form first showed them.
+	Limits string
 }
 
 func readSweepOptions(form *request.Form) sweepOptions {
-	return sweepOptions{form.TakeAll("form.pair") != nil,
-		last(form.TakeAll("form.parallel")), last(form.TakeAll("form.failures"))}
+	return sweepOptions{
+		Pair: form.TakeAll("form.pair") != nil, Reuse: form.TakeAll("form.reuse") != nil,
+		Parallel: last(form.TakeAll(parallelField)), MaxFailures: last(form.TakeAll(failuresField)),
+		Limits: last(form.TakeAll("form.limits")),
+	}
+}
+
+// addLimits reads the limits. The sweep from which the form was filled keeps those that the user has not changed, and
+// loses those that the user has removed.
+func (f *codeForm) addLimits(s *submit, o sweepOptions) {
+	s.Parallel, s.MaxFailures = s.limit(parallelField, o.Parallel), s.limit(failuresField, o.MaxFailures)
+	shown := strings.Split(o.Limits, "/")
+	if len(shown) != 3 {
+		return
+	}
+	earlier, err := f.Sweeps.Head(f.ctx, f.user, s.Name)
+	if err != nil || earlier.Id != shown[0] {
+		return
+	}
+
+	merge := func(limit *int, typed, shown string, current uint32) *int {
+		switch {
+		case strings.TrimSpace(typed) != shown:
+			return cmp.Or(limit, new(0))
+		case current > 0:
+			return new(int(current))
+		}
+		return nil
+	}
+	s.Parallel = merge(s.Parallel, o.Parallel, shown[1], earlier.Parallel)
+	s.MaxFailures = merge(s.MaxFailures, o.MaxFailures, shown[2], earlier.MaxFailures)
 }
 
 // limit returns nil for an empty field.
-func (s *submit) limit(title, text string) *int {
+func (s *submit) limit(field, text string) *int {
 	if strings.TrimSpace(text) == "" {
 		return nil
 	}
-	n, err := value.ParseWhole(text, 32)
+	n, err := page.ParseLimit(text)
 	if err != nil {
-		s.problems = append(s.problems, definition.Problem{Name: title, Why: err.Error()})
+		s.problems = append(s.problems, definition.Problem{Name: field, Why: err.Error()})
 	}
-	return new(int(n))
+	return &n
 }
 
 // isSweep reports whether something varies.
@@ -98,8 +132,8 @@ func (f *codeForm) newSubmit(a *answers) *submit {
 	if s.Replace { // else the sweep keeps its version
 		s.Definition = f.published.Record.Ref()
 	}
-	s.Pair, s.choice = a.options.Pair, a.table.choice
-	s.Parallel, s.MaxFailures = s.limit("Rows at once", a.options.Parallel), s.limit("Stop after", a.options.MaxFailures)
+	s.Pair, s.Reuse, s.choice = a.options.Pair, a.options.Reuse, a.table.choice
+	f.addLimits(s, a.options)
 	if rows := a.table.rows; rows != nil {
 		s.Rows = new(*rows)
 		s.Rows.Rows = slices.Clone(rows.Rows)
@@ -297,7 +331,7 @@ func sweepProblems(name string, err error) []definition.Problem {
 	for i, p := range problems {
 		if errors.Is(err, sweeps.ErrDiffers) {
 			why := strings.TrimPrefix(p.Why, sweeps.ErrDiffers.Error()+": ")
-			problems[i].Name, problems[i].Why = nameField, strings.ReplaceAll(why, "--replace", "“Replace”")
+			problems[i].Name, problems[i].Why = nameField, why
 		}
 		if p.Value != "" { // the user sees many values
 			problems[i].Why = fmt.Sprintf("the value “%s”: %s", p.Value, p.Why)
@@ -310,7 +344,7 @@ func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 	t.Jobs, t.Counted, t.Headline = change.Jobs(), true, page.Count(change.Jobs(), "job")
 	t.CanTry = t.Jobs > 1 && change.Kept == 0 && change.Again+change.Replaced <= 1
 	for _, note := range notes {
-		t.Notes = append(t.Notes, page.Sentence(note))
+		t.Notes = append(t.Notes, page.Sentence(page.ForBrowser(note)))
 	}
 	if change.New < change.Jobs()+change.Kept {
 		t.Details = fmt.Sprintf("A sweep with this name already exists. New rows: %d. Rows that run again: %d. "+

@@ -22,14 +22,15 @@ type head struct {
 	Code, CodeURL, Version, Command         string
 	AgainURL, ShareURL, AbortURL, DeleteURL string
 	PauseURL, ResumeURL                     string
+	RetryURL, RetryText                     string
 	Notices                                 []string
 }
 
-func (v *sweepView) head(view *userapi.Sweep) head {
+func (v *sweepView) head(view *userapi.Sweep, offer retryOffer) head {
 	r := v.Record
 	h := head{
 		Phase: page.SweepPhase(r), Name: r.Name, Rows: page.Count(int(r.Rows), "row"), Varies: r.Varies,
-		Code: cmp.Or(view.Script, r.Definition), Command: view.Command, CodeURL: v.path("codes", r.Definition),
+		Code: cmp.Or(view.Script, r.Definition), Command: view.Command, CodeURL: v.codeURL(),
 	}
 	if v.Guard.IsGuest(v.user) && r.Owner == v.user.Owner() {
 		h.Notices = append(h.Notices, "This sweep has no owner, so it is in no list. Keep the address of this page. "+
@@ -44,19 +45,21 @@ func (v *sweepView) head(view *userapi.Sweep) head {
 	if h.Version = strings.Join(versions, " and "); view.NewerVersion != "" {
 		h.Version += " (" + view.NewerVersion + " is newer)"
 	}
-	if ids.IsDraft(r.DefinitionVersion) {
-		h.CodeURL = v.path("codes", r.Definition+"@"+ids.NewestDraft)
-	} else if ids.IsScript(r.Definition) {
-		h.CodeURL = v.path("codes", r.Definition+"@"+r.DefinitionVersion)
-	}
 	if v.may(auth.ShareJob) {
 		h.ShareURL = v.below("share")
 	}
 	if !v.may(auth.ChangeJob) {
 		return h
 	}
-	if r.Owner == v.user.Owner() && !ids.IsScript(r.Definition) { // a page cannot sign other rows
+	if h.CodeURL != "" && v.may(auth.UseKeys) && !ids.IsScript(r.Definition) { // a page cannot sign other rows
 		h.AgainURL = h.CodeURL + "?from=" + r.Id
+	}
+	switch {
+	case len(offer.versions) == 0:
+	case rowsToRetry(view) > 0:
+		h.RetryURL, h.RetryText = v.retryURL(""), "Retry…"
+	case view.Counts.Waiting > 0:
+		h.RetryURL, h.RetryText = v.retryURL(""), "Change…"
 	}
 	if r.Paused || r.HasStopped() && r.WithoutJob() > 0 {
 		h.ResumeURL = v.below("resume")
@@ -70,6 +73,31 @@ func (v *sweepView) head(view *userapi.Sweep) head {
 		h.DeleteURL = v.below("delete")
 	}
 	return h
+}
+
+// codeURL returns the address of the form of the sweep's code, or "" if the user cannot open it.
+func (v *sweepView) codeURL() string {
+	ref := v.Record.Definition
+	if ids.IsDraft(v.Record.DefinitionVersion) {
+		ref += "@" + ids.NewestDraft
+	} else if ids.IsScript(ref) {
+		ref += "@" + v.Record.DefinitionVersion
+	}
+	if _, err := v.Definitions.Find(v.user, ref); err != nil || v.Guard.Allow(v.user, auth.CreateJob, auth.Cluster) != nil {
+		return ""
+	}
+	return v.path("codes", ref)
+}
+
+// rowsToRetry leaves out the rows that only lack their input. They follow the retry of its job.
+func rowsToRetry(view *userapi.Sweep) int {
+	rows := view.Counts.Failed + view.Counts.Held + view.Counts.Aborted
+	for _, group := range view.Failures {
+		if group.ID == userapi.InputFailed {
+			rows -= group.Rows
+		}
+	}
+	return rows
 }
 
 // progress answers how far a sweep is.
@@ -89,7 +117,7 @@ func (v *sweepView) progress(view *userapi.Sweep) progress {
 	counts := view.Counts
 	p := progress{
 		Ended:   fmt.Sprintf("%s of %s have ended.", number(counts.Ended()), number(counts.Rows)),
-		Problem: page.Sentence(view.Reason),
+		Problem: page.Sentence(page.ForBrowser(view.Reason)),
 	}
 	switch left := time.Duration(view.SecondsLeft * float64(time.Second)); {
 	case !v.Record.HasWork():
@@ -108,7 +136,7 @@ func (v *sweepView) progress(view *userapi.Sweep) progress {
 	}
 
 	for _, note := range view.Notes {
-		p.Notes = append(p.Notes, page.Sentence(note))
+		p.Notes = append(p.Notes, page.Sentence(page.ForBrowser(note)))
 	}
 
 	before := 0
@@ -141,8 +169,8 @@ type facts struct {
 type neighbour struct{ URL, Name, Progress string }
 
 type fixedValue struct {
-	Name, Text      string
-	Default, Secret bool
+	Name, Text               string
+	Default, Secret, Differs bool
 }
 
 func (v *sweepView) facts(view *userapi.Sweep) (*facts, error) {
@@ -155,7 +183,10 @@ func (v *sweepView) facts(view *userapi.Sweep) (*facts, error) {
 	for _, p := range view.Values {
 		const longest = 300 // bytes
 		text := usertext.ShortenBytes(strings.Join(p.Values, ", "), longest)
-		f.Values = append(f.Values, fixedValue{p.Name, cmp.Or(text, "“”") + " " + p.Unit, p.Default, p.Secret})
+		f.Values = append(f.Values, fixedValue{p.Name, cmp.Or(text, "“”") + " " + p.Unit, p.Default, p.Secret, false})
+	}
+	for _, name := range view.Differing {
+		f.Values = append(f.Values, fixedValue{Name: name, Differs: true})
 	}
 	if v.may(auth.ChangeJob) && !f.Expired {
 		f.KeepURL = v.below("keep")

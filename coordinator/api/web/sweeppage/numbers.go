@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/coordinator/api/page"
-
 	"consort/shared/ticks"
 )
 
@@ -75,17 +73,14 @@ func formatFor(numbers, errors []float64) (f numberFormat) {
 	return f
 }
 
+// text writes the power of ten in each cell, and not above the column. So a number can be typed into the filter as it is shown.
 func (f numberFormat) text(x float64) string {
 	if f.isScientific {
 		return strconv.FormatFloat(x, 'e', smallestDigits-1, 64)
 	}
-	return strconv.FormatFloat(x/math.Pow10(f.power), 'f', f.decimals, 64)
-}
-
-// unit returns a unit with the power of ten, such as "10⁻¹² erg".
-func (f numberFormat) unit(unit string) string {
+	text := strconv.FormatFloat(x/math.Pow10(f.power), 'f', f.decimals, 64)
 	if f.power == 0 {
-		return unit
+		return text
 	}
-	return strings.TrimSpace("10" + page.Superscript(strconv.Itoa(f.power)) + " " + unit)
+	return text + "e" + strconv.Itoa(f.power)
 }

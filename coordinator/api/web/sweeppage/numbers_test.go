@@ -8,32 +8,40 @@ import (
 
 	"consort/coordinator/sweeps"
 	"consort/shared/returned"
+	"consort/shared/ticks"
 )
 
 func TestNumbersOfAColumn(t *testing.T) {
 	for _, c := range []struct {
 		numbers, errors []float64
-		want            string // the numbers, the errors and the unit
+		want            string // the numbers and the errors
 	}{
-		{[]float64{10.99912345, 5.25}, nil, "10.999 5.250 d"},
-		{[]float64{1.5, 2}, nil, "1.5 2.0 d"},
-		{[]float64{39.7312e-12, 0.9234e-12}, []float64{1.714e-12, 0.213e-12}, "39.73 0.92 1.71 0.21 10⁻¹² d"},
-		{[]float64{2459000.512345, 2459000.712345}, nil, "2459000.512 2459000.712 d"},
-		{[]float64{2459000.512345}, nil, "2459000.512345 d"},
-		{[]float64{1e-30, 0.02}, nil, "1.00e-30 2.00e-02 d"},
-		{[]float64{-3.2e33, 1.25e34}, nil, "-3.2 12.5 10³³ d"},
-		{[]float64{0, 0}, nil, "0 0 d"},
-		{[]float64{-math.MaxFloat64, math.MaxFloat64}, nil, "-1.80e+308 1.80e+308 d"},
-		{nil, []float64{0.25}, "0.25 d"},
+		{[]float64{10.99912345, 5.25}, nil, "10.999 5.250"},
+		{[]float64{1.5, 2}, nil, "1.5 2.0"},
+		{[]float64{39.7312e-12, 0.9234e-12}, []float64{1.714e-12, 0.213e-12}, "39.73e-12 0.92e-12 1.71e-12 0.21e-12"},
+		{[]float64{2459000.512345, 2459000.712345}, nil, "2459000.512 2459000.712"},
+		{[]float64{2459000.512345}, nil, "2459000.512345"},
+		{[]float64{1e-30, 0.02}, nil, "1.00e-30 2.00e-02"},
+		{[]float64{-3.2e33, 1.25e34}, nil, "-3.2e33 12.5e33"},
+		{[]float64{0, 0}, nil, "0 0"},
+		{[]float64{-math.MaxFloat64, math.MaxFloat64}, nil, "-1.80e+308 1.80e+308"},
+		{nil, []float64{0.25}, "0.25"},
 	} {
 		f := formatFor(c.numbers, c.errors)
 		var got []string
 		for _, x := range append(c.numbers, c.errors...) {
 			got = append(got, f.text(x))
 		}
-		if got := strings.Join(append(got, f.unit("d")), " "); got != c.want {
+		if got := strings.Join(got, " "); got != c.want {
 			t.Errorf("%v ± %v: got %q, want %q", c.numbers, c.errors, got, c.want)
 		}
+	}
+}
+
+func TestLabelsKeepWholeDigits(t *testing.T) {
+	got := strings.Join(ticks.Short([]string{"1.23456", "7001.25", "7002.25", "3.00512e-15"}, labelDigits), " ")
+	if want := "1.23 7001 7002 3.01e-15"; got != want {
+		t.Errorf("got the labels %q, want %q", got, want)
 	}
 }
 

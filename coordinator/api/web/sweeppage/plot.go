@@ -172,7 +172,7 @@ func (p *plot) addLegend(c *column, rows []int) func(row int) int {
 	}
 	short := texts
 	if c.Type == returned.Number {
-		short = ticks.Short(texts, labelDigits)
+		short = ticks.Distinct(texts, labelDigits)
 	}
 	for some := range slices.Chunk(texts, size) {
 		if len(p.Legend) == colours {

@@ -4,7 +4,8 @@
 //	failures.go  failed rows by their reason, and what may cure them
 //	plot.go      the plot; axis.go places its values, and map.go draws a grid
 //	table.go     the rows; columns.go has what table and plot can show, numbers.go formats it
-//	change.go    the pages that ask before a retry, an abort and other changes
+//	change.go    the pages that ask before an abort and other changes
+//	retry.go     the page of a retry; retryfields.go has its fields, retrypost.go reads them
 //	link.go      the table for programs such as TOPCAT
 //
 // sweeppage.go joins them and keeps them up to date. Only sorting and filters look at all rows.

@@ -112,7 +112,7 @@ func (h *Handlers) getSweep(c *fiber.Ctx) error {
 		}
 	}
 	content := sweepPage{Parts: map[string]template.HTML{}, selection: v.selectRows(), Root: v.root}
-	if content.Problem != "" {
+	if content.Problem != "" || content.Mistake != "" {
 		c.Status(http.StatusBadRequest)
 	}
 	parts, err := v.parts(request.Context(c), content.rows)
@@ -175,13 +175,17 @@ func (v *sweepView) parts(ctx context.Context, rows []int) (parts []live.Part, e
 	if err != nil {
 		return nil, err
 	}
+	offer, err := v.retryOffer()
+	if err != nil {
+		return nil, err
+	}
 	plot := v.plot()
 	for _, part := range []struct {
 		id      string
 		content any
 	}{
-		{"head", v.head(&view)}, {"progress", v.progress(&view)}, {"failures", v.failures(ctx, &view)},
-		{"plot-form", plot}, {"figure", plot}, {"facts", facts}, {"table", v.table(rows)},
+		{"head", v.head(&view, offer)}, {"progress", v.progress(&view)}, {"failures", v.failures(ctx, &view, offer)},
+		{"plot-form", plot}, {"figure", plot}, {"facts", facts}, {"table", v.table(rows)}, {"zip", v.zipURL()},
 	} {
 		html, err := v.pages.Render("sweep", part.id, part.content)
 		if err != nil {

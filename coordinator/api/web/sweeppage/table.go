@@ -12,14 +12,13 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
-	"consort/coordinator/command"
+	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/shared/definition"
 	"consort/shared/lazyregexp"
 	"consort/shared/returned"
 	"consort/shared/sweep"
 	"consort/shared/usertext"
-	"consort/shared/uws"
 )
 
 // pageRows is how many rows one page of the table has.
@@ -27,17 +26,19 @@ const pageRows = 100
 
 // selection is the page of the table that the user has chosen, with the controls around it.
 type selection struct {
-	Phases          []choice
-	Where, Example  string
-	Kept            []field
-	Problem         string
-	Downloads       []link
-	ZipURL, LinkURL string
-	CiteURL         string
-	FileName        string
-	AllColumnsURL   string // "" if a phone has all columns
-	Position        string
-	Pages           []link
+	Phases         []choice
+	Where, Example string
+	Kept           []field
+	Mistake        string // in the filter
+	Problem        string // with another part of the address
+	RetryURL       string // for the failed rows that the filter finds
+	Downloads      []link
+	LinkURL        string
+	CiteURL        string
+	FileName       string
+	AllColumnsURL  string // "" if a phone has all columns
+	Position       string
+	Pages          []link
 
 	rows []int
 }
@@ -75,7 +76,7 @@ func (v *sweepView) selectRows() *selection {
 		Where: strings.Join(v.options["where"], " and "), Example: "NAME > VALUE", FileName: v.Record.Name,
 		Kept: v.keptOptions(slices.Concat(plotOptions, []string{"sort", "order", "columns"})...),
 	}
-	for _, phase := range []uws.Phase{uws.Completed, uws.Error, uws.Aborted, uws.Held, uws.Executing, uws.Queued} {
+	for _, phase := range state.RowPhases {
 		name := string(phase)
 		s.Phases = append(s.Phases, choice{name, page.PhaseWord(name), v.options.Get("phase") == name})
 	}
@@ -88,11 +89,30 @@ func (v *sweepView) selectRows() *selection {
 	if !v.options.Has("columns") {
 		s.AllColumnsURL = v.rowsURL("columns", "all", "page", v.options.Get("page"))
 	}
+	if err := v.checkFilter(s); err != nil {
+		s.Mistake = page.Sentence(httperror.Problems(err)[0].Why) + " The table ignores this filter."
+		v.options.Del("where")
+	}
 	v.addDownloads(s)
 	if err := v.addPage(s); err != nil {
-		s.Problem = page.Sentence(strings.TrimPrefix(httperror.Classify(err).Message, command.ErrInvalid.Error()+": "))
+		s.Problem = page.Sentence(httperror.Problems(err)[0].Why)
 	}
 	return s
+}
+
+// checkFilter adds the link that retries the rows of the typed filter, if that is right and finds failed rows.
+func (v *sweepView) checkFilter(s *selection) error {
+	if !v.options.Has("where") {
+		return nil
+	}
+	rows, err := v.Select(v.conditions())
+	if err != nil || !slices.ContainsFunc(rows, func(row int) bool { return v.Row(row).HasFailed() }) {
+		return err
+	}
+	if offer, err := v.retryOffer(); err == nil && len(offer.versions) > 0 { // parts reports the error
+		s.RetryURL = v.retryURL("", v.conditions()...)
+	}
+	return nil
 }
 
 func (v *sweepView) addDownloads(s *selection) {
@@ -103,7 +123,17 @@ func (v *sweepView) addDownloads(s *selection) {
 		s.Downloads = append(s.Downloads, link{api + "/table?" + query.Encode(), format.Name})
 	}
 	s.CiteURL = v.path("cite", "sweep:"+v.Record.Id)
-	s.ZipURL, s.LinkURL = api+"/results?"+where.Encode(), v.below("link")+"?"+where.Encode()
+	s.LinkURL = v.below("link") + "?" + where.Encode()
+}
+
+// zipURL returns the address of the files of the rows that match the filter, or "" while none of them has files.
+func (v *sweepView) zipURL() string {
+	where := v.conditions()
+	rows, _ := v.Select(where) // a wrong filter finds no row
+	if !slices.ContainsFunc(rows, func(row int) bool { return len(v.Row(row).Results) > 0 && !v.Row(row).Expired }) {
+		return ""
+	}
+	return v.path("api", "v1", "sweeps", v.Record.Id, "results") + "?" + url.Values{"where": where}.Encode()
 }
 
 // addPage adds the rows of the chosen page, and the links to other pages.
@@ -218,7 +248,7 @@ func (v *sweepView) table(rows []int) *table {
 	for i, row := range rows {
 		t.Rows[i].Short = names[i]
 		r, shown := v.Row(row), &t.Rows[i]
-		shown.Name, shown.Phase, shown.Site, shown.Reason = v.Name(row), string(r.Phase), r.Site, page.PlainError(r.Reason)
+		shown.Name, shown.Phase, shown.Site, shown.Reason = v.Name(row), string(r.Phase), r.Site, plainReason(r.Reason)
 		if r.Job != "" {
 			shown.URL, shown.Picture = v.path("jobs", r.Job), v.pictureURL(r, picture)
 		}
@@ -260,9 +290,9 @@ func (v *sweepView) addColumn(t *table, c *column, rows []int) {
 	if c.isNumber() {
 		class += " num"
 	}
-	cells, unit := cellsOf(c, rows)
+	cells := cellsOf(c, rows)
 	h := v.header(c.id, c.Name, class)
-	h.Unit, h.About = unit, c.Description
+	h.Unit, h.About = c.Unit, c.Description
 	t.add(c.group, h)
 
 	for i, shown := range cells {
@@ -274,8 +304,8 @@ func (v *sweepView) addColumn(t *table, c *column, rows []int) {
 	}
 }
 
-// cellsOf returns the cells of some rows, and their unit. Only returned numbers that are not whole are rounded.
-func cellsOf(c *column, rows []int) (cells []cell, unit string) {
+// cellsOf returns the cells of some rows. Only returned numbers that are not whole are rounded.
+func cellsOf(c *column, rows []int) (cells []cell) {
 	var numbers, errors []float64
 	for _, row := range rows {
 		shown := cell{Text: c.Cell(row)}
@@ -291,7 +321,7 @@ func cellsOf(c *column, rows []int) (cells []cell, unit string) {
 		cells = append(cells, shown)
 	}
 	if c.group != groupReturned || c.Type != returned.Number {
-		return cells, c.Unit
+		return cells
 	}
 
 	format := formatFor(numbers, errors)
@@ -305,7 +335,7 @@ func cellsOf(c *column, rows []int) (cells []cell, unit string) {
 			shown.Error = format.text(x)
 		}
 	}
-	return cells, format.unit(c.Unit)
+	return cells
 }
 
 // maxPicture has the content types of pictures, with the size in bytes up to which the table shows one. Browsers get
