@@ -243,7 +243,7 @@ func TestDefinitionsWithErrors(t *testing.T) {
 		"probe/probe.sh":        {Data: script},
 	}
 	n = coordtest.New(t, folder(changed))
-	if p := n.DefinitionErrors(); len(p) != 1 || !strings.Contains(p[0], "probe") || !strings.Contains(p[0], "1.1.0") {
+	if p := n.DefinitionErrors(); len(p) != 1 || !strings.Contains(p[0], "probe") || !strings.Contains(p[0], "1.2.0") {
 		t.Errorf("%q", p)
 	}
 	if a := n.Get(job); a.Status != http.StatusOK { // of the version that it was made with

@@ -31,6 +31,7 @@ type site struct {
 	*definition.Bundle
 	dir    string
 	code   int
+	stdout string
 	stderr string
 	cpu    time.Duration
 }
@@ -77,10 +78,10 @@ func run(t *testing.T, name string, given map[string][]string, inputs map[string
 	cmd.Dir = s.dir
 	cmd.Env = append(env, "PATH="+os.Getenv("PATH"), "HOME="+meta, "TMPDIR="+meta, "LC_ALL=C.UTF-8", "TZ=UTC",
 		"CONSORT_PARAMS="+filepath.Join(meta, "params.json"), "CONSORT_ERROR_FILE="+filepath.Join(meta, "error"))
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
+	var stdout, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err = cmd.Run()
-	s.stderr = stderr.String()
+	s.stdout, s.stderr = stdout.String(), stderr.String()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatalf("run %q: %v", argv, err)
@@ -308,6 +309,9 @@ func TestProbe(t *testing.T) {
 	}
 	if out := run(t, "probe", map[string][]string{"seconds": {"1e-7"}}, nil).outputs(t); out["answer"] != "done\n" {
 		t.Errorf("got %q", out["answer"])
+	}
+	if got, want := run(t, "probe", map[string][]string{"seconds": {"1.1"}}, nil).stdout, "waited 0 of 1.1 s\n"; got != want {
+		t.Errorf("the progress is %q, want %q", got, want)
 	}
 	s := run(t, "probe", map[string][]string{"fail": {"true"}}, nil)
 	if s.code != 1 || s.Definition.ExitClass(s.code) != definition.ClassUser ||

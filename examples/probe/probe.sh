@@ -4,7 +4,15 @@ set -eu
 case $1 in
 0) ;;
 *[!0-9.]*) ;; # less than a millisecond, as in 1e-05, or not a number at all
-*) sleep "$1" ;;
+*)
+	whole=${1%%.*} waited=0
+	while [ "$waited" -lt "$whole" ]; do
+		echo "waited $waited of $1 s"
+		sleep 1
+		waited=$((waited + 1))
+	done
+	case $1 in *.*) sleep "0.${1#*.}" ;; esac
+	;;
 esac
 {
 	echo done

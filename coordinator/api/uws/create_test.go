@@ -54,7 +54,7 @@ func TestCreate(t *testing.T) {
 		t.Errorf("%+v", j)
 	}
 	w.status(303, w.Do(coordtest.Request{Method: "POST", Path: "/rest/probe"})) // no body
-	w.status(303, w.Post("/rest/probe@1.1.0", "text", "x"))                     // a fixed version
+	w.status(303, w.Post("/rest/probe@1.2.0", "text", "x"))                     // a fixed version
 	w.status(303, w.Do(coordtest.Request{
 		Method: "POST", Path: "/rest/probe", Type: form + "; charset=UTF-8", Body: strings.NewReader("text=%C3%A9+x"),
 	}))
@@ -333,16 +333,16 @@ func TestIdempotency(t *testing.T) {
 // TestVersions checks that a job list has an address for each version, and that links have only the name.
 func TestVersions(t *testing.T) {
 	w := newWorld(t)
-	a := w.status(303, w.Post("/rest/probe@1.1.0"))
+	a := w.status(303, w.Post("/rest/probe@1.2.0"))
 	job := a.Header.Get("Location")
 	if !strings.HasPrefix(job, w.URL+"/rest/probe/") {
 		t.Errorf("location %s", job)
 	}
-	other := strings.Replace(job, "/probe/", "/probe@1.1.0/", 1)
+	other := strings.Replace(job, "/probe/", "/probe@1.2.0/", 1)
 	if got := w.status(200, w.Get(other)).Text(); got != w.Get(job).Text() {
 		t.Errorf("%s", got)
 	}
-	if got := w.Get("/rest/probe@1.1.0").Text(); !strings.Contains(got, fmt.Sprintf("%q", job)) {
+	if got := w.Get("/rest/probe@1.2.0").Text(); !strings.Contains(got, fmt.Sprintf("%q", job)) {
 		t.Errorf("%s", got)
 	}
 }

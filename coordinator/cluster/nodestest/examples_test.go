@@ -58,7 +58,7 @@ func upgradeExamples(t *testing.T, poll func(*siteapi.PollRequest), waits bool) 
 		time.Sleep(5 * time.Second)
 		list := n.Do(coordtest.Request{Method: http.MethodGet, Path: "/api/v1/definitions", Token: coordtest.Operator}).Text()
 		isOld := strings.Contains(list, `"name":"probe","version":"1.0.0"`)
-		if isNamed := strings.Contains(list, "probe 1.1.0 (waits for paris)"); isOld != want || isNamed != want {
+		if isNamed := strings.Contains(list, "probe 1.2.0 (waits for paris)"); isOld != want || isNamed != want {
 			t.Fatalf("the old version is current: %t; the site is named: %t; want %t\n%s", isOld, isNamed, want, list)
 		}
 		coordtest.CheckHas(t, list, `"name":"fold"`) // it replaces nothing

@@ -29,12 +29,12 @@ func TestDefinitionsWaitForLevel(t *testing.T) {
 		n := startWith(t, cfg)
 		version := func() string { return n.Get("/api/v1/definitions/probe").Text() }
 		list := n.Do(coordtest.Request{Method: http.MethodGet, Path: "/api/v1/definitions", Token: coordtest.Operator})
-		coordtest.CheckHas(t, list.Text(), "definitions need feature level", "probe 1.1.0; see consort cluster upgrade")
+		coordtest.CheckHas(t, list.Text(), "definitions need feature level", "probe 1.2.0; see consort cluster upgrade")
 		coordtest.CheckHas(t, version(), `"name":"probe","version":"1.0.0"`)
 
 		n.Do(coordtest.Request{Method: http.MethodPost, Path: "/api/v1/cluster/upgrade", Token: coordtest.Operator})
 		testenv.WaitFor(t, "no definition waits", func() bool { return n.WaitingDefinitions() == "" })
-		coordtest.CheckHas(t, version(), `"name":"probe","version":"1.1.0"`)
+		coordtest.CheckHas(t, version(), `"name":"probe","version":"1.2.0"`)
 		if problems := n.DefinitionErrors(); len(problems) > 0 {
 			t.Errorf("got the errors %q, want none", problems)
 		}
