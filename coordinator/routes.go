@@ -40,7 +40,7 @@ import (
 
 // routes returns the routes of all APIs and pages.
 func (s *Server) routes(guard *auth.Guard) ([]api.RouteGroup, error) {
-	feeds := live.New(s.hub)
+	feeds := live.New(s.hub, s.replica.Ready)
 	finder := downloads.NewFinder(s.cfg.AgentProgram, s.cfg.Version)
 	offered, err := programs.New(finder, s.cfg.Version)
 	if err != nil {
@@ -168,12 +168,14 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("pages for authors: %w", err)
 	}
-	overview, err := adminpage.New(adminpage.Config{Attention: s.attention, Accounts: s.accounts, Feeds: feeds})
+	overview, err := adminpage.New(adminpage.Config{
+		Attention: s.attention, Accounts: s.accounts, Guard: guard, Feeds: feeds,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("overview for operators: %w", err)
 	}
 	manage, err := managepage.New(managepage.Config{
-		Accounts: s.accounts, Sites: s.sites, Definitions: s.definitions, Guard: guard,
+		Accounts: s.accounts, Sites: s.sites, Status: s.siteStatus, Definitions: s.definitions, Guard: guard,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("pages for operators: %w", err)

@@ -157,7 +157,7 @@ func TestBudgetLetsJobsWait(t *testing.T) {
 
 		form := []string{"group", "radio", "from", "2000-01", "to", "2000-01", "hours"}
 		w.PostAs(coordtest.Alice, "/usage/budget", http.StatusForbidden, append(form, "100")...)
-		w.WantWords(w.PostAs(coordtest.Operator, "/usage/budget", http.StatusBadRequest, append(form, "many")...).Text(), `value="many"`)
+		w.WantWords(w.PostAs(coordtest.Operator, "/usage/budget", http.StatusBadRequest, append(form, "many")...).Text(), "core hours")
 		w.PostAs(coordtest.Operator, "/usage/budget", http.StatusSeeOther, append(form, "100")...)
 		w.TakeLeaseOf(waiting).Commit(halfBusy(1), coordtest.MainOutput("42"))
 

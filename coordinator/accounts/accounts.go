@@ -130,12 +130,21 @@ func (s *Service) SaveUser(ctx context.Context, p auth.Principal, change *comman
 	if err := s.cfg.Guard.Allow(p, auth.ManageAccounts, auth.Cluster); err != nil {
 		return err
 	}
-	if email := change.GetEmail(); email != "" {
-		if parsed, err := mail.ParseAddress(email); err != nil || parsed.Address != email {
-			return fmt.Errorf("%w: %.100q is not an email address; write it as in ada@example.org", command.ErrInvalid, email)
-		}
+	if err := CheckEmail(change.GetEmail()); err != nil {
+		return err
 	}
 	return s.propose(ctx, p, change)
+}
+
+// CheckEmail checks the email address of a user, which may be empty.
+func CheckEmail(email string) error {
+	if email == "" {
+		return nil
+	}
+	if parsed, err := mail.ParseAddress(email); err != nil || parsed.Address != email {
+		return fmt.Errorf("%w: %.100q is not an email address; write it as in ada@example.org", command.ErrInvalid, email)
+	}
+	return nil
 }
 
 // Groups returns all groups, by name.

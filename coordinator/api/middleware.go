@@ -251,6 +251,12 @@ func isCodeAvailability(path string) bool {
 	return isBelow(path, uws.ServicePrefix) && strings.HasSuffix(path, "/availability")
 }
 
+// isPageForOutage reports whether a path is that of a page which people need when there is no quorum: the manual, or
+// the diagnosis for operators.
+func isPageForOutage(path string) bool {
+	return isBelow(path, "/help") || slices.Contains([]string{"/admin", "/admin/live", "/admin/diagnosis"}, path)
+}
+
 // catchUp makes the whole request linearizable, with its tokens, rights and definitions.
 func (s *Server) catchUp(c *fiber.Ctx) error {
 	switch {
@@ -258,6 +264,14 @@ func (s *Server) catchUp(c *fiber.Ctx) error {
 	case c.Path() == statusPath, isCodeAvailability(c.Path()):
 		ctx, cancel := context.WithTimeout(c.UserContext(), time.Second)
 		_, _ = s.cfg.CatchUp(ctx)
+		cancel()
+	case isPageForOutage(c.Path()):
+		ctx, cancel := context.WithTimeout(c.UserContext(), time.Second)
+		_, err := s.cfg.CatchUp(ctx)
+		if err != nil || s.cfg.AwaitStart(ctx) != nil {
+			info := request.GetInfo(c)
+			info.IsCutOff, info.CanLogin = true, false
+		}
 		cancel()
 	default:
 		if !strings.HasPrefix(c.Path(), nodesPrefix) {

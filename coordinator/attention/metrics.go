@@ -85,10 +85,15 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	set(waitMetric, int64(waited.Seconds()))
 	set(backupMetric, max(0, all.LastBackup.Unix()))
-	set(sitesMetric, int64(all.Sites.Online), "online")
-	set(sitesMetric, int64(all.Sites.Blocked), "blocked")
-	set(sitesMetric, int64(all.Sites.Paused), "paused")
-	set(sitesMetric, int64(all.Sites.Offline), "offline")
+	paused := 0
+	for _, n := range all.Sites.OnPurpose {
+		paused += n
+	}
+	others := func(state string) int64 { return int64(all.Sites.ByState[state] - all.Sites.OnPurpose[state]) }
+	set(sitesMetric, others(userapi.SiteOnline), "online")
+	set(sitesMetric, others(userapi.SitePaused), "blocked")
+	set(sitesMetric, int64(paused), "paused")
+	set(sitesMetric, others(userapi.SiteOffline), "offline")
 	set(coresMetric, int64(all.Sites.Cores))
 	set(freeMetric, int64(all.Sites.FreeCores))
 }

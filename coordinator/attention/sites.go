@@ -14,12 +14,11 @@ import (
 	"consort/shared/usertext"
 )
 
-// SiteCounts counts the shared sites that are enrolled and not revoked. Each is in one state.
+// SiteCounts counts the shared sites that are enrolled and not revoked.
 type SiteCounts struct {
-	Online  int // and takes jobs
-	Blocked int // online, but takes no jobs because of a problem
-	Paused  int // takes no jobs on purpose
-	Offline int
+	ByState map[string]int // see sites.Presence.State
+	// OnPurpose is the part of ByState that is drained or in a downtime. The metrics count these sites apart.
+	OnPurpose map[string]int
 
 	Cores, FreeCores int // of the sites that take jobs
 }
@@ -31,6 +30,7 @@ func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, er
 		all, err = v.Sites()
 		return err
 	})
+	counts.ByState, counts.OnPurpose = map[string]int{}, map[string]int{}
 	failing := s.cfg.Attempts.lines(s.cfg.Now())
 	for _, site := range all {
 		if site.EnrolledUs == 0 || site.RevokedUs > 0 || site.Owner != "" {
@@ -38,15 +38,12 @@ func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, er
 		}
 		status := s.cfg.Presence.Status(site.Name)
 		paused := s.isPaused(site, &status)
-		switch {
-		case paused:
-			counts.Paused++
-		case !status.Online:
-			counts.Offline++
-		case status.Problem != "":
-			counts.Blocked++
-		default:
-			counts.Online++
+		siteState := s.cfg.Presence.State(site, s.cfg.Now())
+		counts.ByState[siteState]++
+		if paused {
+			counts.OnPurpose[siteState]++
+		}
+		if siteState == userapi.SiteOnline {
 			counts.Cores += status.Total.Cores
 			counts.FreeCores += status.Free.Cores
 		}

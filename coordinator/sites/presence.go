@@ -391,7 +391,7 @@ func (p *Presence) Status(name string) Status {
 		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Batch: st.poll.BatchSystem,
 		Outdated: st.outdated,
 		Total:    st.poll.Total, Problem: st.answers().Problem, Tags: st.poll.Tags,
-		Free:      queuestatus.FreeRoom(st.free, queues, st.reportAge()),
+		Free:      queuestatus.FreeRoom(st.poll.Free, queues, st.reportAge()),
 		ReportAge: st.reportAge(), queues: queues,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),
 		Suspects: st.poll.Suspects[:min(len(st.poll.Suspects), siteapi.MaxSuspects)],

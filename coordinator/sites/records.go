@@ -54,20 +54,6 @@ func (s *Service) LastPoll(name string) *siteapi.PollRequest {
 	return nil
 }
 
-// Offering returns the names of the sites that are online and want jobs.
-func (s *Service) Offering() map[string]bool {
-	p := s.cfg.Presence
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	names := make(map[string]bool, len(p.sites))
-	for name, st := range p.sites {
-		if p.online(st) && !st.poll.Drain && st.poll.Problem == "" && !st.isDistrusted() {
-			names[name] = true
-		}
-	}
-	return names
-}
-
 // AnyRunsTests reports whether the newest poll of some site agrees to test jobs.
 func (s *Service) AnyRunsTests() bool {
 	p := s.cfg.Presence

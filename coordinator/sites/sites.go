@@ -300,19 +300,6 @@ func (s *Service) Status(name string) Status {
 	return status
 }
 
-// StateWord returns "revoked", "online", "invited" or "offline".
-func StateWord(site *state.Site, now Status) string {
-	switch {
-	case site.RevokedUs > 0:
-		return "revoked"
-	case now.Online:
-		return "online"
-	case site.EnrolledUs == 0:
-		return "invited"
-	}
-	return "offline"
-}
-
 // IsRevoked reports whether the key of a site was revoked. An unknown site counts as revoked.
 func IsRevoked(st Viewer, name string) bool {
 	var site *state.Site

@@ -15,7 +15,6 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
-	"consort/shared/queuestatus"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -58,7 +57,6 @@ func (s *Service) List(ctx context.Context, p auth.Principal, q Query) (*userapi
 		return nil, err
 	}
 	list := &userapi.SiteStatusList{Sites: []userapi.SiteStatus{}}
-	offering, nowUs := s.cfg.Sites.Offering(), s.cfg.Now().UnixMicro()
 	search := strings.ToLower(strings.TrimSpace(q.Search))
 	var chosen []*state.Site
 	for _, site := range all {
@@ -66,7 +64,7 @@ func (s *Service) List(ctx context.Context, p auth.Principal, q Query) (*userapi
 			continue
 		}
 		list.Total++
-		if offering[site.Name] && site.ClosedUs == 0 && site.DowntimeAt(nowUs) == nil {
+		if s.State(site) == userapi.SiteOnline {
 			list.TakingJobs++
 		}
 		switch {
@@ -115,6 +113,9 @@ func (s *Service) matches(site *state.Site, search string) bool {
 	return poll != nil && slices.ContainsFunc(poll.Tags, has)
 }
 
+// State returns the state of a site now; see sites.Presence.State.
+func (s *Service) State(site *state.Site) string { return s.cfg.Sites.State(site, s.cfg.Now()) }
+
 // Downtimes returns the downtimes of a site that have not ended.
 func (s *Service) Downtimes(site *state.Site) (all []userapi.Downtime) {
 	for _, d := range site.DowntimesFrom(s.cfg.Now().UnixMicro()) {
@@ -132,19 +133,15 @@ func (s *Service) status(
 ) (status userapi.SiteStatus, err error) {
 	now, poll := s.cfg.Sites.Status(site.Name), cmp.Or(s.cfg.Sites.LastPoll(site.Name), new(siteapi.PollRequest))
 	status = userapi.SiteStatus{
-		Name: site.Name, Title: site.Title, State: userapi.SiteOnline, Drained: site.ClosedUs > 0,
+		Name: site.Name, Title: site.Title, State: s.State(site), Drained: site.ClosedUs > 0,
 		Reason: site.ClosedText(), LastSeen: now.LastSeen.UTC(), Batch: usertext.Clip(now.Batch, maxText),
 		Total: roomOf(now.Total), Downtimes: s.Downtimes(site), RunsTests: poll.Tests != "", Queues: now.Queues(),
 	}
-	switch {
-	case site.DowntimeAt(s.cfg.Now().UnixMicro()) != nil:
-		status.State = userapi.SiteDowntime
-	case !now.Online:
-		status.State = userapi.SiteOffline
-	case status.Drained || poll.Drain || poll.Problem != "":
-		status.State, status.Reason = userapi.SitePaused, cmp.Or(status.Reason, s.problem(p, poll))
-	default:
-		status.Free = roomOf(queuestatus.FreeRoom(poll.Free, queuestatus.InUse(poll), now.ReportAge))
+	switch status.State {
+	case userapi.SitePaused:
+		status.Reason = cmp.Or(status.Reason, s.problem(p, poll))
+	case userapi.SiteOnline:
+		status.Free = roomOf(now.Free)
 	}
 	if s.cfg.Sites.SeesWeaknesses(p, site.Name) {
 		if status.Activity, err = s.activity(v, site.Name, poll); err != nil {

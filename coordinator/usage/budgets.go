@@ -89,8 +89,8 @@ func (s *Service) Attention(context.Context) (lines []userapi.Attention, err err
 			}
 			lines = append(lines, userapi.Attention{
 				Kind: "budget", Urgency: userapi.Soon, Group: g.Name, Site: b.Site, Title: usedUpText(g.Name, b), Effect: effect,
-				Action: "Decide whether the group should get more core hours. Operators raise a budget with " +
-					"consort budget set.",
+				Action: "Decide whether the group should get more core hours. Operators raise a budget on the page " +
+					"Usage, or with consort budget set.",
 				Link: "/usage#budgets",
 			})
 		}

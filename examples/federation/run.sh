@@ -78,7 +78,7 @@ done
 
 # An agent needs a moment for its first contact. A site that stays offline must not keep the others from being used.
 for _ in {1..50}; do
-	[[ $(consort site ls 2>/dev/null) == *" offline "* ]] || break
+	[[ $(consort site ls 2>/dev/null) =~ \ (offline|paused)\  ]] || break
 	sleep 0.2
 done
 

@@ -36,6 +36,12 @@ const (
 	SiteOffline  = "offline"
 )
 
+// Site.Status has these values too.
+const (
+	SiteInvited = "invited"
+	SiteRevoked = "revoked"
+)
+
 // SiteStatus says whether a site takes jobs, and which codes work there.
 type SiteStatus struct {
 	Name      string     `json:"name"`

@@ -367,7 +367,8 @@ type Site struct {
 	Name     string    `json:"name"`
 	Title    string    `json:"title,omitempty"`
 	Tags     []string  `json:"tags,omitempty"` // words by which users choose sites
-	State    string    `json:"state"`          // invited, enrolled, online, offline, revoked
+	State    string    `json:"state"`          // of its agent's connection: invited, enrolled, online, offline, revoked
+	Status   string    `json:"status"`         // invited, revoked, or the state in SiteStatus; only "online" takes jobs
 	Batch    string    `json:"batch,omitempty"`
 	Version  string    `json:"version,omitempty"` // of its agent
 	Slots    int       `json:"slots,omitempty"`

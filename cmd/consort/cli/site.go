@@ -24,8 +24,8 @@ a site.`,
 
 func (a *App) siteListCommand() *cobra.Command {
 	return listCommand("List the sites",
-		`List the sites with their state: invited, enrolled, online, offline or revoked. Below the list, the command prints
-planned downtimes, and the reason if a site accepts no jobs, is drained, or has a policy rule that gets no jobs.
+		`List the sites with their state: invited, online, paused, downtime, offline or revoked. Below the list, the command
+prints planned downtimes, and the reason if a site accepts no jobs, is drained, or has a policy rule that gets no jobs.
 Operators also see there whether jobs can reach a site's key or policy.`,
 		"  consort site ls\n  consort site ls -o json",
 		a.connected(func(ctx context.Context, c *userapi.Client, _ []string) error {
@@ -46,7 +46,7 @@ Operators also see there whether jobs can reach a site's key or policy.`,
 				if s.Running != nil {
 					running = strconv.Itoa(*s.Running)
 				}
-				rows[i] = []string{s.Name, s.State, s.Batch, slots, running, timeText(s.LastSeen), s.Title}
+				rows[i] = []string{s.Name, s.Status, s.Batch, slots, running, timeText(s.LastSeen), s.Title}
 			}
 			heading := []string{"NAME", "STATE", "BATCH", "FREE SLOTS", "RUNNING", "LAST SEEN (UTC)", "TITLE"}
 			if err := a.printTable(heading, rows); err != nil {

@@ -57,7 +57,7 @@ func (s *sharedSite) agent(command string) string {
 func (s *sharedSite) allowBoth(flags string, words ...string) {
 	keys := " --key " + s.alice.ok("consort -q key") + " --key " + s.bob.ok("consort -q key")
 	s.admin.ok(s.agent("allow --yes --scripts "+flags+keys), words...)
-	s.alice.until("consort site ls | grep -q 'rome.*online'")
+	s.alice.until("consort site ls | grep -qE 'rome +(online|paused)'")
 }
 
 // keepsUsersApart runs the scripts of two users side by side. submit is a command that starts a batch job.

@@ -130,7 +130,7 @@ func (f *federation) addSite(name, dir string) {
 	f.operator.ok(`consort -q site add -o json ` + name + ` | sed -n 's/.*"token": "\([^"]*\)".*/\1/p' |
 		consort-agent enroll --server $CONSORT_SERVER --token-file - --batch local --dir ` + dir)
 	f.operator.serve("consort-agent run --config " + dir + "/agent.toml")
-	f.operator.until("consort site ls | grep -q '" + name + ".*online'")
+	f.operator.until("consort site ls | grep -qE '" + name + " +(online|paused)'")
 }
 
 func (f *federation) allow(flags string) {

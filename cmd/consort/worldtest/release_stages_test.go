@@ -263,7 +263,7 @@ func (w *takeover) startAgentOf(program, failpoint string) {
 
 func (w *takeover) submit(command string) {
 	eventually(w, "the site is online", func() error {
-		if sites := w.asAda("site", "ls"); !strings.Contains(sites, "online") {
+		if sites := w.asAda("site", "ls"); !strings.Contains(sites, "online") && !strings.Contains(sites, "paused") {
 			return fmt.Errorf("the sites are %s", sites)
 		}
 		return nil

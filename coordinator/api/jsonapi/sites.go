@@ -65,21 +65,36 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 	now := h.Sites.Status(r.Name)
 	site := userapi.Site{
 		Name: r.Name, Title: r.Title, Added: state.Time(r.AddedUs), Batch: now.Batch, Version: now.Version,
-		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
-		Owner: r.Owner, Queues: now.Queues(),
+		Slots: now.Total.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
+		Owner: r.Owner, Queues: now.Queues(), Status: h.SiteStatus.State(r),
 	}
 	site.SlurmKeepsQueue = r.Owner != "" && now.Batch == "slurm"
 	if poll := h.Sites.LastPoll(r.Name); poll != nil && poll.Packages != nil && packages.ValidGlibc(poll.Packages.Glibc) {
 		site.Platform = usertext.Clip(poll.Packages.Platform, maxProblem)
 		site.Glibc = poll.Packages.Glibc
 	}
-	if site.State = sites.StateWord(r, now); site.State == "online" {
+	if site.Status == userapi.SiteOnline {
+		site.Free = now.Free.Slots
+	}
+	site.State = connectionState(site.Status, now)
+	if site.State == userapi.SiteOnline {
 		site.Problem = usertext.Clip(now.Problem, maxProblem)
 		for _, text := range now.BlockedRules {
 			site.BlockedRules = append(site.BlockedRules, usertext.Clip(text, maxProblem))
 		}
 	}
 	return site
+}
+
+// connectionState returns userapi.Site.State, which has no values for a pause or a downtime.
+func connectionState(status string, now sites.Status) string {
+	switch {
+	case status != userapi.SitePaused && status != userapi.SiteDowntime:
+		return status
+	case now.Online:
+		return userapi.SiteOnline
+	}
+	return userapi.SiteOffline
 }
 
 func (h *Handlers) addSite(c *fiber.Ctx) error {

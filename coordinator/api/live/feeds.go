@@ -35,16 +35,17 @@ const (
 
 // Feeds has the feeds of all open pages. It is safe for concurrent use.
 type Feeds struct {
-	hub *watch.Hub
+	hub    *watch.Hub
+	quorum func() error
 
 	mu     sync.Mutex
 	byKey  map[string]*feed
 	byUser map[string]int
 }
 
-// New returns the feeds of a node.
-func New(hub *watch.Hub) *Feeds {
-	return &Feeds{hub: hub, byKey: map[string]*feed{}, byUser: map[string]int{}}
+// New returns the feeds of a node. quorum returns an error while the node has no leader, and does not wait.
+func New(hub *watch.Hub, quorum func() error) *Feeds {
+	return &Feeds{hub: hub, quorum: quorum, byKey: map[string]*feed{}, byUser: map[string]int{}}
 }
 
 // feed makes the parts of a source again and again, for all pages that show them.

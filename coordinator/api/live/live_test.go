@@ -57,7 +57,7 @@ func open(t *testing.T, f *Feeds, s Source, fingerprint string) *tab {
 		used := f.join(ctx, s)
 		defer f.leave(s.Key, used)
 		w := bufio.NewWriter(&p.text)
-		send(ctx, w, w.Flush, used, fingerprint)
+		f.send(ctx, w, w.Flush, used, fingerprint)
 	}()
 	return p
 }
@@ -78,7 +78,7 @@ func (p *tab) events() []string {
 func TestFeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := watch.New()
-		f := New(hub)
+		f := New(hub, func() error { return nil })
 		made, text := 0, atomic.Pointer[string]{}
 		set := func(s string) {
 			text.Store(&s)
@@ -139,7 +139,7 @@ func TestFeeds(t *testing.T) {
 func TestFeedEndsWithServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := watch.New()
-		f := New(hub)
+		f := New(hub, func() error { return nil })
 		p := open(t, f, Source{Key: "k", Topics: []watch.Topic{watch.All}, Parts: func(context.Context) ([]Part, error) {
 			return []Part{{ID: "a", HTML: "one"}}, nil
 		}}, "")
@@ -152,5 +152,28 @@ func TestFeedEndsWithServer(t *testing.T) {
 			t.Error("the feed continues after the hub was closed")
 		}
 		p.stop()
+	})
+}
+
+func TestPulse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isCutOff atomic.Bool
+		f := New(watch.New(), func() error {
+			if isCutOff.Load() {
+				return context.DeadlineExceeded
+			}
+			return nil
+		})
+		p := open(t, f, Source{Parts: func(context.Context) ([]Part, error) { return nil, nil }}, "")
+		defer p.stop()
+		for _, event := range []string{"alive", "no-quorum"} {
+			p.events()
+			isCutOff.Store(event == "no-quorum")
+			time.Sleep(pulse)
+			synctest.Wait()
+			if got, want := p.text.String(), "event: "+event+"\ndata:\n\n"; got != want {
+				t.Errorf("a page without changes got %q, want %q", got, want)
+			}
+		}
 	})
 }

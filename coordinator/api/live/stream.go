@@ -22,6 +22,8 @@ const (
 	maxAnonymousStreams = 1000
 	// Heartbeat keeps proxies from closing a stream without events.
 	Heartbeat = 15 * time.Second
+	// pulse is how often a page learns that its server works. script/live.ts waits a little more than twice as long.
+	pulse = 5 * time.Second
 	// streamTime is how long a stream lasts. Then the browser connects again, and its user's rights are checked again.
 	streamTime = 5 * time.Minute
 
@@ -41,7 +43,7 @@ func (f *Feeds) Stream(c *fiber.Ctx, s Source, fingerprint string) error {
 	return f.Open(c, func(ctx context.Context, w *bufio.Writer, flush func() error) {
 		used := f.join(ctx, s)
 		defer f.leave(s.Key, used)
-		send(ctx, w, flush, used, fingerprint)
+		f.send(ctx, w, flush, used, fingerprint)
 	})
 }
 
@@ -72,8 +74,8 @@ func (f *Feeds) Open(c *fiber.Ctx, write func(ctx context.Context, w *bufio.Writ
 }
 
 // send writes the updates of a feed until ctx ends, the client disconnects or the feed fails.
-func send(ctx context.Context, w *bufio.Writer, flush func() error, used *feed, fingerprint string) {
-	tick := time.NewTicker(Heartbeat)
+func (f *Feeds) send(ctx context.Context, w *bufio.Writer, flush func() error, used *feed, fingerprint string) {
+	tick := time.NewTicker(pulse)
 	defer tick.Stop()
 	for version := 0; ; {
 		data, newest, changed, err := used.next(version, fingerprint)
@@ -86,6 +88,9 @@ func send(ctx context.Context, w *bufio.Writer, flush func() error, used *feed, 
 			_, _ = w.Write(data) // JSON has no line breaks
 			_, _ = w.WriteString("\n\n")
 		}
+		if version > 0 { // a feed that has no parts yet may still fail
+			f.writePulse(w)
+		}
 		if flush() != nil {
 			return
 		}
@@ -95,9 +100,17 @@ func send(ctx context.Context, w *bufio.Writer, flush func() error, used *feed, 
 			return
 		case <-changed:
 		case <-tick.C:
-			_, _ = w.WriteString(":\n\n")
 		}
 	}
+}
+
+// writePulse tells a page whether it is up to date. Scripts cannot see the comments of a stream, so this is an event.
+func (f *Feeds) writePulse(w *bufio.Writer) {
+	event := "alive"
+	if f.quorum() != nil {
+		event = "no-quorum"
+	}
+	_, _ = w.WriteString("event: " + event + "\ndata:\n\n")
 }
 
 func (f *Feeds) enter(user string) bool {

@@ -42,6 +42,7 @@ type Info struct {
 	IsAuthor  bool           // the principal may publish definitions
 
 	IsAdmin      bool // the principal may see what needs attention, at least at one site
+	IsCutOff     bool // the node has no quorum, so its state may be old; only for the few pages that open then
 	ReadsCluster bool // the principal is an operator or an auditor
 
 	Announcement func() string // returns the text that all pages show, or ""; may be nil

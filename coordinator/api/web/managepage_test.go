@@ -2,8 +2,10 @@ package web_test
 
 import (
 	"fmt"
+	"html"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,27 +13,70 @@ import (
 	"consort/shared/userapi"
 )
 
-type manageWorld struct{ *coordtest.World }
+type manageWorld struct {
+	*coordtest.World
+	browser *coordtest.Browser // of the operator
+}
 
 func newManageWorld(t *testing.T) manageWorld {
 	t.Parallel()
-	return manageWorld{coordtest.NewWorld(t)}
+	w := coordtest.NewWorld(t)
+	return manageWorld{w, coordtest.NewBrowser(t, w.Node).Login(coordtest.Operator)}
 }
 
 func (w manageWorld) open(path string) string {
 	w.T.Helper()
-	return w.Want(http.StatusOK, w.GetAs(coordtest.Operator, path)).Text()
+	return w.browser.Open(http.StatusOK, path)
 }
 
 // save sends a form, and returns the page that follows.
 func (w manageWorld) save(path string, pairs ...string) string {
 	w.T.Helper()
-	return w.open(w.PostAs(coordtest.Operator, path, http.StatusSeeOther, pairs...).Header.Get("Location"))
+	return w.open(w.Want(http.StatusSeeOther, w.tab(path).send(pairs...)).Header.Get("Location"))
 }
 
 func (w manageWorld) refused(path string, pairs ...string) string {
 	w.T.Helper()
-	return w.PostAs(coordtest.Operator, path, http.StatusBadRequest, pairs...).Text()
+	return w.Want(http.StatusBadRequest, w.tab(path).send(pairs...)).Text()
+}
+
+// manageTab is a page that the operator has opened.
+type manageTab struct {
+	w             manageWorld
+	address, html string
+}
+
+func (w manageWorld) tab(address string) manageTab {
+	w.T.Helper()
+	return manageTab{w, address, w.open(address)}
+}
+
+var storedField = regexp.MustCompile(`name="((?:was|form)\.[\w-]+)" value="([^"]*)"`)
+
+// send sends a form of the page. The fields with stored values that pairs does not name are left as they were shown.
+func (tab manageTab) send(pairs ...string) *coordtest.Answer {
+	fields := map[string]string{}
+	for _, found := range storedField.FindAllStringSubmatch(tab.html, -1) {
+		fields[found[1]] = html.UnescapeString(found[2])
+		fields[strings.TrimPrefix(found[1], "was.")] = fields[found[1]]
+	}
+	for pair := range slices.Chunk(pairs, 2) {
+		fields[pair[0]] = pair[1]
+	}
+	var all []string
+	for name, value := range fields {
+		all = append(all, name, value)
+	}
+	path, _, _ := strings.Cut(tab.address, "?")
+	return tab.w.browser.Send(coordtest.Form(path, all...))
+}
+
+// wantAt sends a form, which must be refused with a message at a field.
+func (tab manageTab) wantAt(status int, field string, pairs ...string) {
+	tab.w.T.Helper()
+	if text := tab.w.Want(status, tab.send(pairs...)).Text(); !strings.Contains(text, `id="refusal-`+field+`"`) {
+		tab.w.T.Errorf("%s, sent with %q, has no message at the field %s:\n%s", tab.address, pairs, field, text)
+	}
 }
 
 func (w manageWorld) account(name string) *userapi.Account {
@@ -67,7 +112,7 @@ func TestUsersAndGroups(t *testing.T) {
 	const name, page = "Zoë <b>?", "/admin/users/Zo%C3%AB%20%3Cb%3E%3F"
 	w.save("/admin/groups", "name", "radio")
 	coordtest.CheckHas(t, w.save("/admin/users", "name", name, "email", "zoe@example.org"), "Zoë &lt;b&gt;?", "zoe@example.org")
-	coordtest.CheckHas(t, w.refused("/admin/users", "name", "alice", "full-name", "Typed"), "already", `value="Typed"`)
+	coordtest.CheckHas(t, w.Want(http.StatusConflict, w.tab("/admin/users").send("name", "alice", "full-name", "Typed")).Text(), "already", `value="Typed"`)
 
 	coordtest.CheckHas(t, w.refused(page, "do", "save", "roles", "boss", "space", "2 TB"), "nknown role", `value="boss"`, `value="2 TB"`)
 	text := w.save(page, "do", "save", "roles", "author, auditor", "groups", "radio", "jobs", "none", "space", "1234567 B")
@@ -114,13 +159,14 @@ func TestLongListsHavePages(t *testing.T) {
 func TestSitesAndCodes(t *testing.T) {
 	w := newManageWorld(t)
 	for path, state := range map[string]string{"/admin/sites/paris": "drained", "/admin/codes/trial": "closed"} {
-		coordtest.CheckHas(t, w.refused(path, "do", "access", "users", "alice\r\nalic"), "no user", "alice\r\nalic<")
+		coordtest.CheckHas(t, w.Want(http.StatusNotFound, w.tab(path).send("do", "access", "users", "alice\r\nalic")).Text(),
+			`id="refusal-users"`, "no user", "alice\nalic<")
 		w.save(path, "do", "access", "users", "alice\r\n\r\n bob ", "groups", "anonymous")
 		coordtest.CheckHas(t, w.open("/admin/access"), path, "alice, bob, group anonymous")
 		coordtest.CheckHas(t, w.save(path, "do", "close", "message", "new disks"), state, "new disks", `value="open"`)
 		coordtest.CheckHas(t, w.save(path, "do", "open"), `value="close"`)
 	}
-	coordtest.CheckHas(t, w.save("/admin/sites/paris", "do", "revoke", "sure", "yes"), "revoked")
+	coordtest.CheckHas(t, w.save("/admin/sites/paris", "do", "revoke", "sure", "yes"), "Revoked")
 	for _, path := range []string{"/admin/sites/paris", "/admin/codes/trial"} {
 		if text := w.save(path, "do", "remove", "sure", "yes") + w.open("/admin/access"); strings.Contains(text, path+`"`) {
 			t.Errorf("a list still has %s", path)

@@ -20,17 +20,17 @@ func TestPlanAndAnnounce(t *testing.T) {
 	alice.Open(http.StatusForbidden, "/announcement")
 	operator.Open(http.StatusNotFound, "/site/nowhere")
 
-	wrong := operator.Send(coordtest.Form("/site/paris",
-		"do", "plan", "start", "2100-01-05T06:00", "end", "2100-01-04T06:00", "reason", "<new> disks"))
-	coordtest.CheckHas(t, w.Want(http.StatusBadRequest, wrong).Text(), "an end after it", `value="&lt;new&gt; disks"`)
+	wrong := manageWorld{w, operator}.tab("/site/paris").send(
+		"do", "plan", "start", "2100-01-05T06:00", "end", "2100-01-04T06:00", "reason", "<new> disks")
+	coordtest.CheckHas(t, w.Want(http.StatusBadRequest, wrong).Text(), `id="refusal-end"`, `value="&lt;new&gt; disks"`)
 	operator.Submit("/site/paris", "do", "plan", "start", "2100-01-05T06:00", "end", "2100-01-05T18:00", "reason", "<new> disks")
 	coordtest.CheckHas(t, alice.Open(200, "/sites"), "1 of 1 site takes jobs", "2100-01-05T06:00:00Z", "&lt;new&gt; disks")
 	coordtest.CheckHas(t, alice.Open(200, "/codes/trial"), "the job would end before its planned downtime")
 
-	operator.Submit("/site/paris", "do", "cancel", "start", "2100-01-05T06:00:00")
+	manageWorld{w, operator}.save("/site/paris", "do", "cancel", "downtime", "2100-01-05T06:00:00")
 	operator.Submit("/site/paris", "do", "drain", "message", "until Friday")
 	coordtest.CheckHas(t, alice.Open(200, "/sites"), "0 of 1 site take", "Takes no jobs", "until Friday")
-	operator.Submit("/site/paris", "do", "resume")
+	manageWorld{w, operator}.save("/site/paris", "do", "resume")
 	operator.Submit("/site/paris", "do", "plan", "end", "2100-01-05T18:00", "reason", "fire")
 	coordtest.CheckHas(t, alice.Open(200, "/sites"), "0 of 1 site take", "In downtime", "Now, until")
 
@@ -38,7 +38,7 @@ func TestPlanAndAnnounce(t *testing.T) {
 	for path, status := range map[string]int{"/": 200, "/login": 200, "/help": 200, "/codes/trial": 200, "/nothing": 404} {
 		coordtest.CheckHas(t, visitor.Open(status, path), "&lt;b&gt;Slow&lt;/b&gt; today")
 	}
-	operator.Submit("/announcement", "text", "")
+	manageWorld{w, operator}.save("/announcement", "text", "")
 	if strings.Contains(visitor.Open(200, "/"), "Slow") {
 		t.Error("the announcement is shown after its removal")
 	}

@@ -57,7 +57,7 @@ func TestThreeBadSites(t *testing.T) {
 		makeSiteAdmin(t, n, "bob", "valley")
 		time.Sleep(2 * time.Minute)
 		wantLines(t, n, coordtest.Operator, "")
-		coordtest.CheckHas(t, get(n, coordtest.Operator, "/admin").Text(), "Everything works, but", "3 online",
+		coordtest.CheckHas(t, get(n, coordtest.Operator, "/admin").Text(), "Everything works, but", "Online: 3",
 			"No backup yet", "Checked, and no problem found: leader, nodes, disks", "certificates, sites")
 
 		go island.kill() // its open poll still counts as a sign of life

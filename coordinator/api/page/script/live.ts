@@ -1,5 +1,6 @@
 // Live updates: the server sends the parts of the page that have changed. See package live of the server.
 
+import { doubt, pauseDoubt, trust } from "./connection";
 import { count, showLocalTimes } from "./times";
 import { moveFields } from "./typed";
 
@@ -12,55 +13,66 @@ interface Update {
 }
 
 /** Pauses before a page connects again after an error, in milliseconds. Each is twice as long as the one before. */
-const firstPause = 2000;
-const longestPause = 60_000;
+const firstPause = 1000;
+const longestPause = 16_000;
+
+/** A server sends an event every 5 seconds. After this many milliseconds without one, it hangs or the network does. */
+const longestSilence = 12_000;
 
 /**
  * follow keeps the page up to date. A hidden page has no connection, because browsers allow only six for one server.
  */
 export function follow(address?: string): void {
   if (!address) return;
+  const url = new URL(address, location.href);
   let stream: EventSource | undefined;
   let pause = firstPause;
-  let retry = 0;
+  let timer = 0; // with a stream, for its silence; without one, for the next try
 
-  const connect = () => {
-    if (document.hidden || stream) return;
-    clearTimeout(retry);
-    stream = new EventSource(address);
-    stream.onmessage = (event) => {
-      (JSON.parse(event.data) as Update[]).forEach(apply);
-      count();
-    };
-    stream.onopen = () => {
-      pause = firstPause;
-      setState("live");
-    };
-    stream.onerror = () => {
-      if (stream?.readyState !== EventSource.CLOSED) return setState("connecting");
-      // The answer was an error, for example of a proxy while the server restarts. Then the browser gives up.
-      setState("off");
-      stream = undefined;
-      retry = setTimeout(connect, pause * (0.5 + Math.random())); // not all pages at once
-      pause = Math.min(2 * pause, longestPause);
-    };
-  };
   const disconnect = () => {
-    clearTimeout(retry);
+    clearTimeout(timer);
     stream?.close();
     stream = undefined;
   };
+  const retry = () => {
+    disconnect();
+    doubt("server");
+    timer = setTimeout(connect, pause * (0.5 + Math.random())); // not all pages at once
+    pause = Math.min(2 * pause, longestPause);
+  };
+  const awaitEvent = () => {
+    clearTimeout(timer);
+    timer = setTimeout(retry, longestSilence);
+  };
+  const connect = () => {
+    if (document.hidden || stream) return;
+    doubt("server");
+    awaitEvent();
+    stream = new EventSource(url);
+    stream.onerror = retry;
+    stream.onmessage = (event) => {
+      if (url.searchParams.has("have")) url.searchParams.set("have", ""); // the page no longer has its first parts
+      (JSON.parse(event.data) as Update[]).forEach(apply);
+      count();
+    };
+    stream.addEventListener("alive", () => {
+      pause = firstPause;
+      awaitEvent();
+      trust();
+    });
+    stream.addEventListener("no-quorum", () => {
+      awaitEvent();
+      doubt("quorum");
+    });
+  };
+  const rest = () => {
+    disconnect();
+    pauseDoubt();
+  };
 
-  document.addEventListener("visibilitychange", () => (document.hidden ? disconnect() : connect()));
-  addEventListener("pagehide", disconnect);
+  document.addEventListener("visibilitychange", () => (document.hidden ? rest() : connect()));
+  addEventListener("pagehide", rest);
   addEventListener("pageshow", connect);
-}
-
-/** setState shows whether the page is live, in the element for that. */
-function setState(state: "live" | "connecting" | "off"): void {
-  const words = { live: "Live.", connecting: "Connecting …", off: "Not live: reload the page to see changes." };
-  const element = document.getElementById("live-state");
-  if (element && element.textContent !== words[state]) element.textContent = words[state];
 }
 
 function apply(update: Update): void {

@@ -5,6 +5,11 @@ const local = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyl
 /** How far the server's clock is ahead of ours, in milliseconds. */
 const ahead = Number(document.body.dataset.now ?? Date.now()) - Date.now();
 
+/** serverTime returns the time on the server's clock, in Unix milliseconds. */
+export function serverTime(): number {
+  return Date.now() + ahead;
+}
+
 /** showLocalTimes adds the local time to each time in an element. */
 export function showLocalTimes(root: Element): void {
   for (const element of root.querySelectorAll("time[datetime]")) {
@@ -15,7 +20,7 @@ export function showLocalTimes(root: Element): void {
 
 /** count shows the present length of each duration that began at data-since or ends at data-until, in Unix seconds. */
 export function count(): void {
-  const now = (Date.now() + ahead) / 1000;
+  const now = serverTime() / 1000;
   for (const element of document.querySelectorAll<HTMLElement>("[data-since], [data-until]")) {
     const { since, until } = element.dataset;
     const text = duration(since ? now - Number(since) : Number(until) - now);

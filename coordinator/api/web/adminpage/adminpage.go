@@ -1,5 +1,5 @@
 // Package adminpage has the overview at /admin: what needs attention now, and the state of nodes, sites and jobs. The
-// administrator of a site sees only what needs attention there.
+// administrator of a site sees only what needs attention there. diagnosis.go decides who sees it without a quorum.
 package adminpage
 
 import (
@@ -32,19 +32,21 @@ const (
 type Config struct {
 	Attention *attention.Service
 	Accounts  *accounts.Service
+	Guard     *auth.Guard
 	Feeds     *live.Feeds
 }
 
 // Handlers answers the requests.
 type Handlers struct {
 	Config
-	pages *page.Templates
+	pages  *page.Templates
+	passes passes
 }
 
 // New returns the handlers. It fails if a template has an error.
 func New(cfg Config) (*Handlers, error) {
 	pages, err := page.Parse(templates)
-	return &Handlers{cfg, pages}, err
+	return &Handlers{Config: cfg, pages: pages}, err
 }
 
 // AddRoutes adds the routes.
@@ -52,6 +54,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/admin", h.getOverview)
 	r.Get("/admin/live", h.getLive)
 	r.Post("/admin/alerts", h.postAlerts)
+	r.Post("/admin/diagnosis", h.postDiagnosis)
 }
 
 // viewer makes the page for one user. It does not depend on the request.
@@ -62,8 +65,16 @@ type viewer struct {
 	all  bool // every line is shown
 }
 
+// newViewer returns nil if the node has no quorum, and the caller may not see the diagnosis.
 func (h *Handlers) newViewer(c *fiber.Ctx) *viewer {
-	return &viewer{h, request.Principal(c), page.Root(c), c.Query("all") != ""}
+	user, ok := request.Principal(c), true
+	if request.GetInfo(c).IsCutOff {
+		user, ok = h.diagnosisReader(c)
+	}
+	if !ok {
+		return nil
+	}
+	return &viewer{h, user, page.Root(c), c.Query("all") != ""}
 }
 
 func (v *viewer) query() string {
@@ -79,7 +90,7 @@ func (v *viewer) load(ctx context.Context) (*overview, []live.Part, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	o := newOverview(found, v.root, v.all)
+	o := v.newOverview(found)
 	names := []string{"attention"}
 	if o.Federation != nil {
 		names = append(names, "federation")
@@ -97,12 +108,19 @@ func (v *viewer) load(ctx context.Context) (*overview, []live.Part, error) {
 
 func (h *Handlers) getOverview(c *fiber.Ctx) error {
 	ctx, v := request.Context(c), h.newViewer(c)
+	if v == nil {
+		return h.askForToken(c)
+	}
 	o, parts, err := v.load(ctx)
 	if err != nil {
 		return err
 	}
-	o.Head, o.HasAccount = page.NewAdminHead(c, ""), v.user.Owner() != ""
-	if o.Federation != nil {
+	o.IsCutOff = request.GetInfo(c).IsCutOff
+	if !o.IsCutOff {
+		o.Head = page.NewAdminHead(c, "")
+		o.MaySetAlerts = v.user.Owner() != "" && h.Guard.Allow(v.user, auth.SetWebhook, auth.User(v.user.Owner())) == nil
+	}
+	if !o.IsCutOff && o.Federation != nil {
 		changes, err := h.Accounts.Audit(ctx, v.user, state.AuditQuery{Limit: shownChanges})
 		if err != nil {
 			return err
@@ -117,11 +135,14 @@ func (h *Handlers) getOverview(c *fiber.Ctx) error {
 
 func (h *Handlers) getLive(c *fiber.Ctx) error {
 	v := h.newViewer(c)
+	if v == nil {
+		return fiber.ErrServiceUnavailable
+	}
 	if _, err := h.Attention.Overview(request.Context(c), v.user); err != nil {
 		return err
 	}
 	return h.Feeds.Stream(c, live.Source{
-		Key: "admin" + v.query(), Refresh: refresh,
+		Key: "admin " + v.user.Token + v.query(), Refresh: refresh,
 		Parts: func(ctx context.Context) ([]live.Part, error) {
 			_, parts, err := v.load(ctx)
 			return parts, err
@@ -134,12 +155,20 @@ func (h *Handlers) postAlerts(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	alerts, _, err := form.Take("alerts")
+	ctx, user := request.Context(c), request.Principal(c)
+	now, err := h.Attention.Overview(ctx, user)
 	if err != nil {
 		return err
 	}
-	if err := h.Attention.SetAlerts(request.Context(c), request.Principal(c), alerts); err != nil {
+	edit := page.NewEdit(form)
+	alerts, changed := edit.Text("alerts", now.Alerts)
+	if err := edit.Err(); err != nil {
 		return err
+	}
+	if changed {
+		if err := h.Attention.SetAlerts(ctx, user, alerts); err != nil {
+			return page.AtField("alerts", err)
+		}
 	}
 	return page.SeeOther(c, page.Path(c, "admin")+"#alerts")
 }

@@ -9,6 +9,8 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/attention"
+	"consort/coordinator/auth"
+	"consort/coordinator/cluster"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -21,6 +23,8 @@ const shownLines = 5
 type overview struct {
 	Head page.AdminHead
 	Root string
+	// IsCutOff is about the request, so the live parts do not use it. They use HasLeader.
+	IsCutOff, HasLeader bool
 
 	Heading string
 	Lines   []line
@@ -28,10 +32,11 @@ type overview struct {
 	Notes   []string
 	Checked string
 
-	Federation *federation // nil for the administrator of a site
-	Changes    []change
-	HasAccount bool
-	Alerts     []choice
+	Federation   *federation // nil for the administrator of a site
+	Changes      []change
+	MaySetAlerts bool
+	Alerts       []choice
+	ChosenAlerts string
 }
 
 type line struct {
@@ -55,8 +60,8 @@ type federation struct {
 type node struct{ Name, ID, Role, Version, State, Free string }
 
 type count struct {
-	State, Word string
-	Number      int64
+	page.Badge
+	Number int64
 }
 
 type change struct {
@@ -69,9 +74,10 @@ type choice struct {
 	Selected     bool
 }
 
-func newOverview(found *attention.Overview, root string, all bool) *overview {
-	o := &overview{Root: root, Notes: found.Notes, Checked: strings.Join(found.Checked, ", ")}
+func (v *viewer) newOverview(found *attention.Overview) *overview {
+	o := &overview{Root: v.root, Notes: found.Notes, Checked: strings.Join(found.Checked, ", "), ChosenAlerts: found.Alerts}
 	lines := found.Attention
+	o.HasLeader = !slices.ContainsFunc(lines, func(l userapi.Attention) bool { return l.Kind == cluster.KindLeader })
 	switch len(lines) {
 	case 0:
 		o.Heading = userapi.AllClear(found.Notes)
@@ -80,13 +86,16 @@ func newOverview(found *attention.Overview, root string, all bool) *overview {
 	default:
 		o.Heading = page.Number(int64(len(lines))) + " things need your attention"
 	}
-	if !all && len(lines) > shownLines {
+	if !v.all && len(lines) > shownLines {
 		lines, o.More = lines[:shownLines], int64(len(lines)-shownLines)
 	}
 	for i, l := range lines {
 		shown := line{
 			State: "warn", Urgency: "Soon", Title: strings.TrimSuffix(page.Sentence(l.Title), "."), Effect: l.Effect,
-			Action: l.Action, URL: root + l.Link, First: i == 0, Site: l.Site, SiteURL: root + "/site/" + l.Site,
+			Action: l.Action, URL: v.root + l.Link, First: i == 0, Site: l.Site, SiteURL: v.root + "/sites?q=" + l.Site,
+		}
+		if v.Guard.Allow(v.user, auth.ManageSite, auth.Site(l.Site)) == nil {
+			shown.SiteURL = v.root + "/site/" + l.Site
 		}
 		if l.Urgency == userapi.Now {
 			shown.State, shown.Urgency = "bad", "Now"
@@ -109,15 +118,11 @@ func newFederation(all *attention.Federation) *federation {
 		LastBackup: all.LastBackup, WaitingSince: all.WaitingSince,
 		Running: jobs(uws.Executing), Waiting: jobs(uws.Queued), Held: jobs(uws.Held),
 		Cores: int64(all.Sites.Cores), FreeCores: int64(all.Sites.FreeCores),
-		Sites: []count{{"ok", "online", int64(all.Sites.Online)}},
 		Files: "Not counted yet.",
 	}
-	for _, c := range []count{
-		{"bad", "offline", int64(all.Sites.Offline)}, {"warn", "blocked", int64(all.Sites.Blocked)},
-		{"off", "paused", int64(all.Sites.Paused)},
-	} {
-		if c.Number > 0 {
-			f.Sites = append(f.Sites, c)
+	for _, state := range []string{userapi.SiteOnline, userapi.SitePaused, userapi.SiteDowntime, userapi.SiteOffline} {
+		if n := all.Sites.ByState[state]; n > 0 || state == userapi.SiteOnline {
+			f.Sites = append(f.Sites, count{page.SiteBadge(state), int64(n)})
 		}
 	}
 	if files := all.Cluster.Files; files != nil {
@@ -155,6 +160,8 @@ func (f *federation) addNodes(nodes []userapi.Node) {
 	f.Reserve = "No node is spare: if one more coordinator fails, the cluster stops."
 	if spare := votes - (voters/2 + 1); spare > 0 {
 		f.Reserve = fmt.Sprintf("The cluster can lose %d of its nodes and keep working.", spare)
+	} else if spare < 0 {
+		f.Reserve = "That is no quorum, so the cluster has stopped."
 	}
 }
 

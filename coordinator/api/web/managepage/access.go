@@ -2,11 +2,13 @@ package managepage
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
@@ -63,15 +65,15 @@ type listPage struct {
 	Rows   []entry
 }
 
-func (h *Handlers) sendList(c *fiber.Ctx, f *form, tab string, content listPage) error {
-	content.frame = h.frame(c, f, tab)
+func (h *Handlers) sendList(c *fiber.Ctx, tab string, content listPage) error {
+	content.frame = h.frame(c, tab)
 	content.Rows, content.Search = find(c, content.Rows, func(e entry) string {
 		return strings.Join([]string{e.Name, e.Title, e.State, e.Who}, " ")
 	})
 	return h.send(c, "list", strings.ToUpper(tab[:1])+tab[1:], content)
 }
 
-func (h *Handlers) showRules(c *fiber.Ctx, f *form) error {
+func (h *Handlers) showRules(c *fiber.Ctx) error {
 	sites, err := h.siteEntries(c)
 	if err != nil {
 		return err
@@ -89,7 +91,7 @@ func (h *Handlers) showRules(c *fiber.Ctx, f *form) error {
 			content.Rows = append(content.Rows, e)
 		}
 	}
-	return h.sendList(c, f, "access", content)
+	return h.sendList(c, "access", content)
 }
 
 // entryPage is the page of a site or a code.
@@ -101,40 +103,65 @@ type entryPage struct {
 	Links         [][2]string // text and address
 	Users, Groups string
 	Closed        string // the text that users read
-	Message       string
 	CanRevoke     bool
+	IsPersonal    bool // such a site has no access rule
 }
 
-func (h *Handlers) sendEntry(c *fiber.Ctx, f *form, content entryPage, isRemoved bool) error {
+func (h *Handlers) sendEntry(c *fiber.Ctx, content entryPage, isRemoved bool) error {
 	rules, err := h.rules(c, content.kind)
 	if err != nil {
 		return err
 	}
 	rule := rules[content.Name]
-	content.frame, content.Message = h.frame(c, f, content.tab, content.Name), f.get("message")
+	content.frame = h.frame(c, content.tab, content.Name)
 	content.Who = cmp.Or(content.Who, whoText(rule))
 	content.CanChange = content.CanChange && !isRemoved
-	content.Users = f.or("access", "users", strings.Join(rule.GetUsers(), "\n"))
-	content.Groups = f.or("access", "groups", strings.Join(rule.GetGroups(), ", "))
+	content.Users = strings.Join(rule.GetUsers(), "\n")
+	content.Groups = strings.Join(rule.GetGroups(), ", ")
 	return h.send(c, "entry", content.Name, content)
 }
 
-// changeEntry does what the pages of sites and codes both offer.
-func (h *Handlers) changeEntry(c *fiber.Ctx, f *form, k kind, name string) (err error) {
-	ctx, p := request.Context(c), request.Principal(c)
+// changeEntry does what the pages of sites and codes both offer. closed is the text that users read now, or "".
+func (h *Handlers) changeEntry(c *fiber.Ctx, f *form, k kind, name, closed string) error {
 	switch do := f.get("do"); do {
 	case "access":
-		rule := &command.SetAccess{Kind: k.of, Name: name, Groups: words(f.get("groups"))}
-		for line := range strings.Lines(f.get("users")) { // the name of a user can have blanks and commas
-			if user := strings.TrimSpace(line); user != "" {
-				rule.Users = append(rule.Users, user)
-			}
-		}
-		err = h.Accounts.SetAccess(ctx, p, rule)
+		return saved(c, h.saveRule(c, f, k, name), k.tab, name)
 	case "close", "open":
-		err = h.Accounts.SetClosed(ctx, p, &command.SetClosed{Kind: k.of, Name: name, Closed: do == "close", Message: f.get("message")})
-	default:
-		err = errUnknownAction
+		if err := f.Unchanged("closed", closed); err != nil {
+			return err
+		}
+		change := &command.SetClosed{Kind: k.of, Name: name, Closed: do == "close", Message: f.get("message")}
+		return saved(c, h.Accounts.SetClosed(request.Context(c), request.Principal(c), change), k.tab, name)
 	}
-	return saved(c, err, k.tab, name)
+	return errUnknownAction
+}
+
+// saveRule applies the operator's changes to the current access rule.
+func (h *Handlers) saveRule(c *fiber.Ctx, f *form, k kind, name string) error {
+	rules, err := h.rules(c, k)
+	if err != nil {
+		return err
+	}
+	groups, groupsChanged := f.Words("groups", rules[name].GetGroups())
+	users, usersChanged := f.Text("users", strings.Join(rules[name].GetUsers(), "\n"))
+	if err := f.Err(); err != nil || !groupsChanged && !usersChanged {
+		return err
+	}
+	if len(groups) == 0 && users == "" && f.get("groups")+f.get("users") != "" {
+		return page.Conflict("nothing was saved, because the rule was changed meanwhile, and both changes together " +
+			"would give everybody access")
+	}
+	for _, group := range groups {
+		if !h.hasGroup(group) {
+			return page.AtField("groups", fmt.Errorf("%w: there is no group %.64q", command.ErrInvalid, group))
+		}
+	}
+
+	rule := &command.SetAccess{Kind: k.of, Name: name, Groups: groups}
+	for line := range strings.Lines(users) { // the name of a user can have blanks and commas
+		if user := strings.TrimSpace(line); user != "" {
+			rule.Users = append(rule.Users, user)
+		}
+	}
+	return page.AtField("users", h.Accounts.SetAccess(request.Context(c), request.Principal(c), rule))
 }

@@ -14,6 +14,7 @@ import (
 type auditPage struct {
 	frame
 	User, Next string
+	IsUnknown  bool // the user
 	Rows       []auditRow
 }
 
@@ -22,13 +23,14 @@ type auditRow struct {
 	*state.AuditEntry
 }
 
-func (h *Handlers) showAudit(c *fiber.Ctx, f *form) error {
+func (h *Handlers) showAudit(c *fiber.Ctx) error {
 	q := state.AuditQuery{User: strings.TrimSpace(c.Query("user")), Cursor: c.Query("cursor"), Limit: rowsOfPage}
 	log, err := h.Accounts.Audit(request.Context(c), request.Principal(c), q)
 	if err != nil {
 		return err
 	}
-	content := auditPage{frame: h.frame(c, f, "audit"), User: q.User}
+	content := auditPage{frame: h.frame(c, "audit"), User: q.User}
+	content.IsUnknown = q.User != "" && len(log.Entries) == 0 && !h.Guard.HasAccount(state.Reader{Name: q.User})
 	if log.Next != "" {
 		content.Next = "?" + url.Values{"user": {q.User}, "cursor": {log.Next}}.Encode()
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/accounts"
+	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
@@ -16,7 +18,6 @@ type groupsPage struct {
 	frame
 	Search search
 	Rows   []groupRow
-	New    groupRow
 }
 
 type groupRow struct {
@@ -24,6 +25,15 @@ type groupRow struct {
 	Limits                   limits
 	Members                  []*state.User
 	IsFixed                  bool // it always exists, and has no list of members
+}
+
+// fixedGroups always exist, and have no list of members.
+var fixedGroups = []string{state.GroupUsers, state.GroupAnonymous}
+
+func isFixedGroup(name string) bool { return slices.Contains(fixedGroups, name) }
+
+func (h *Handlers) hasGroup(name string) bool {
+	return isFixedGroup(name) || h.Guard.HasAccount(state.Reader{Name: name, IsGroup: true})
 }
 
 // groups returns all groups, also those that always exist and have no record.
@@ -40,32 +50,35 @@ func (h *Handlers) groups(c *fiber.Ctx) (rows []groupRow, err error) {
 			members[group] = append(members[group], u)
 		}
 	}
-	fixed := []string{state.GroupUsers, state.GroupAnonymous}
-	for _, name := range fixed {
+	for _, name := range fixedGroups {
 		if !slices.ContainsFunc(all, func(g *state.Group) bool { return g.Name == name }) {
 			all = append(all, &state.Group{Name: name})
 		}
 	}
 	for _, g := range all {
 		rows = append(rows, groupRow{g.Name, path(c, "groups", g.Name), g.Title, fmt.Sprint(g.ShareOrDefault()),
-			limitsOf(g.MaxJobs, g.MaxBytes), members[g.Name], slices.Contains(fixed, g.Name)})
+			limitsOf(g.MaxJobs, g.MaxBytes), members[g.Name], isFixedGroup(g.Name)})
 	}
 	return rows, err
 }
 
-func (h *Handlers) showGroups(c *fiber.Ctx, f *form) error {
+func (h *Handlers) showGroups(c *fiber.Ctx) error {
 	all, err := h.groups(c)
 	if err != nil {
 		return err
 	}
-	content := groupsPage{frame: h.frame(c, f, "groups"), New: groupRow{Name: f.get("name"), Title: f.get("title")}}
+	content := groupsPage{frame: h.frame(c, "groups")}
 	content.Rows, content.Search = find(c, all, func(g groupRow) string { return g.Name + " " + g.Title })
 	return h.send(c, "groups", "Groups", content)
 }
 
 func (h *Handlers) addGroup(c *fiber.Ctx, f *form) error {
 	g := &command.SaveGroup{Name: f.get("name"), Create: true, Title: new(f.get("title"))}
-	return saved(c, h.Accounts.SaveGroup(request.Context(c), request.Principal(c), g), "groups", g.Name)
+	if isFixedGroup(g.Name) { // the command would change it
+		return page.AtField("name", fmt.Errorf("%w: the group %s always exists", accounts.ErrExists, g.Name))
+	}
+	err := h.Accounts.SaveGroup(request.Context(c), request.Principal(c), g)
+	return saved(c, page.AtField("name", err), "groups", g.Name)
 }
 
 type groupPage struct {
@@ -75,22 +88,16 @@ type groupPage struct {
 	Users  []userRow
 }
 
-func (h *Handlers) showGroup(c *fiber.Ctx, f *form) error {
+func (h *Handlers) showGroup(c *fiber.Ctx) error {
 	name, err := nameInPath(c)
 	if err != nil {
 		return err
 	}
-	all, err := h.groups(c)
+	g, err := h.group(c, name)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(all, func(g groupRow) bool { return g.Name == name })
-	if i < 0 {
-		return fmt.Errorf("%w: there is no group %.64q", command.ErrNotFound, name)
-	}
-	g := all[i]
-	g.Title, g.Share, g.Limits = f.or("save", "title", g.Title), f.or("save", "share", g.Share), g.Limits.or(f)
-	content := groupPage{frame: h.frame(c, f, "groups", name), groupRow: g}
+	content := groupPage{frame: h.frame(c, "groups", name), groupRow: g}
 	g.Members, content.Search = find(c, g.Members, func(u *state.User) string { return u.Name + " " + u.FullName })
 	for _, u := range g.Members {
 		content.Users = append(content.Users, userRowOf(c, u))
@@ -106,15 +113,7 @@ func (h *Handlers) changeGroup(c *fiber.Ctx, f *form) error {
 	ctx, p := request.Context(c), request.Principal(c)
 	switch f.get("do") {
 	case "save":
-		share, err := value.ParseWhole(f.get("share"), 32)
-		if err != nil {
-			return fmt.Errorf("%w: the share must be a whole number from 1 to %d", command.ErrInvalid, state.MaxShare)
-		}
-		g := &command.SaveGroup{Name: name, Title: new(f.get("title")), Share: new(int32(share))}
-		if g.MaxJobs, g.MaxBytes, err = readLimits(f); err != nil {
-			return err
-		}
-		return saved(c, h.Accounts.SaveGroup(ctx, p, g), "groups", name)
+		return saved(c, h.saveGroup(c, f, name), "groups", name)
 	case "remove":
 		const effect = "Its members leave the group, and lose access to the jobs that were shared with it."
 		return h.ask(c, f, "groups", question{Verb: "Delete", Name: name, Effect: effect}, func() error {
@@ -123,4 +122,38 @@ func (h *Handlers) changeGroup(c *fiber.Ctx, f *form) error {
 		})
 	}
 	return errUnknownAction
+}
+
+func (h *Handlers) group(c *fiber.Ctx, name string) (groupRow, error) {
+	all, err := h.groups(c)
+	if err != nil {
+		return groupRow{}, err
+	}
+	i := slices.IndexFunc(all, func(g groupRow) bool { return g.Name == name })
+	if i < 0 {
+		return groupRow{}, fmt.Errorf("%w: there is no group %.64q", command.ErrNotFound, name)
+	}
+	return all[i], nil
+}
+
+// saveGroup stores the fields that the operator has changed.
+func (h *Handlers) saveGroup(c *fiber.Ctx, f *form, name string) error {
+	now, err := h.group(c, name)
+	if err != nil {
+		return err
+	}
+	g := &command.SaveGroup{Name: name, Title: f.newText("title", now.Title)}
+	shareText := f.newText("share", now.Share)
+	if g.MaxJobs, g.MaxBytes, err = readLimits(f, now.Limits); err != nil {
+		return err
+	}
+	if shareText != nil {
+		share, err := value.ParseWhole(*shareText, 32)
+		if err != nil || share < 1 || share > state.MaxShare {
+			err := fmt.Errorf("%w: the share must be a whole number from 1 to %d", command.ErrInvalid, state.MaxShare)
+			return page.AtField("share", err)
+		}
+		g.Share = new(int32(share))
+	}
+	return page.AtField("title", h.Accounts.SaveGroup(request.Context(c), request.Principal(c), g))
 }

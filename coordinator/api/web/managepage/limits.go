@@ -1,11 +1,10 @@
 package managepage
 
 import (
-	"cmp"
-	"fmt"
 	"strconv"
 
-	"consort/coordinator/command"
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
 	"consort/shared/config"
 	"consort/shared/userapi"
 )
@@ -26,19 +25,35 @@ func limitsOf(jobs, bytes int64) limits {
 	return limits{text(jobs, strconv.FormatInt(jobs, 10)), text(bytes, config.Size(bytes).String())}
 }
 
-// or is form.or for both limits.
-func (l limits) or(f *form) limits {
-	return limits{f.or("save", "jobs", l.Jobs), f.or("save", "space", l.Space)}
+// readLimits returns the limits that the user has changed; the others are nil. It is called after the other fields
+// were read, because it returns a conflict in any of them before a mistake.
+func readLimits(f *form, current limits) (jobs, bytes *int64, err error) {
+	jobsText, spaceText := f.newText("jobs", current.Jobs), f.newText("space", current.Space)
+	if err := f.Err(); err != nil {
+		return nil, nil, err
+	}
+	jobs, err = parseLimit(jobsText, userapi.ParseMaxJobs)
+	if err != nil {
+		return nil, nil, page.AtField("jobs", err)
+	}
+	bytes, err = parseLimit(spaceText, userapi.ParseMaxBytes)
+	return jobs, bytes, page.AtField("space", err)
 }
 
-func readLimits(f *form) (jobs, bytes *int64, err error) {
-	maxJobs, err := userapi.ParseMaxJobs(cmp.Or(f.get("jobs"), "0"))
-	if err != nil {
-		return nil, nil, fmt.Errorf("%w: the job limit %v", command.ErrInvalid, err)
+// parseLimit refuses 0, because a limit that is stored as 0 is not set.
+func parseLimit(text *string, parse func(string) (int64, error)) (*int64, error) {
+	if text == nil {
+		return nil, nil
 	}
-	maxBytes, err := userapi.ParseMaxBytes(cmp.Or(f.get("space"), "0"))
-	if err != nil {
-		return nil, nil, fmt.Errorf("%w: the storage limit: %v", command.ErrInvalid, err)
+	if *text == "" {
+		return new(int64), nil
 	}
-	return &maxJobs, &maxBytes, nil
+	limit, err := parse(*text)
+	if err != nil {
+		return nil, httperror.BadRequest(err.Error())
+	}
+	if limit == 0 {
+		return nil, httperror.BadRequest("a limit cannot be 0; to stop the jobs of a user, disable the account")
+	}
+	return &limit, nil
 }

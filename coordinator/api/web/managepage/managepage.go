@@ -5,8 +5,6 @@ package managepage
 import (
 	"cmp"
 	"embed"
-	"errors"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -19,9 +17,9 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
-	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/sites"
+	"consort/coordinator/sitestatus"
 	"consort/shared/userapi"
 )
 
@@ -32,6 +30,7 @@ var templates embed.FS
 type Config struct {
 	Accounts    *accounts.Service
 	Sites       *sites.Service
+	Status      *sitestatus.Service
 	Definitions *definitions.Service
 	Guard       *auth.Guard
 }
@@ -52,7 +51,7 @@ func New(cfg Config) (*Handlers, error) {
 func (h *Handlers) AddRoutes(r fiber.Router) {
 	for _, p := range []struct {
 		path string
-		show view
+		show fiber.Handler
 		post change
 	}{
 		{"users", h.showUsers, h.addUser}, {"users/:name", h.showUser, h.changeUser},
@@ -63,45 +62,40 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	} {
 		r.Get("/admin/"+p.path, h.get(p.show))
 		if p.post != nil {
-			r.Post("/admin/"+p.path, h.post(p.show, p.post))
+			r.Post("/admin/"+p.path, h.post(p.post))
 		}
 	}
 }
-
-// view answers with a page. f is a form that was sent to it; it may be empty.
-type view func(c *fiber.Ctx, f *form) error
 
 // change does what a form asks for, and answers.
 type change func(c *fiber.Ctx, f *form) error
 
 // form is what a browser has sent.
 type form struct {
-	fields  map[string][]string
-	problem string // why it was refused
-	link    string // a new invitation, which is shown once
+	*page.Edit
+	fields map[string][]string
 }
 
 func (f *form) get(name string) string { return strings.TrimSpace(strings.Join(f.fields[name], "\n")) }
 
-// or returns a field of a form that was refused, so that nothing typed is lost. For other forms it returns stored.
-func (f *form) or(do, name, stored string) string {
-	if f.problem != "" && f.get("do") == do {
-		return f.get(name)
+// newText returns the text to store for a field, or nil if the user has left it alone.
+func (f *form) newText(name, current string) *string {
+	if text, changed := f.Text(name, current); changed {
+		return &text
 	}
-	return stored
+	return nil
 }
 
-func (h *Handlers) get(show view) fiber.Handler {
+func (h *Handlers) get(show fiber.Handler) fiber.Handler {
 	return func(c *fiber.Ctx) error {
 		if err := h.Guard.Allow(request.Principal(c), auth.ReadAccounts, auth.Cluster); err != nil {
 			return err
 		}
-		return show(c, new(form))
+		return show(c)
 	}
 }
 
-// post shows the page again if the change is refused for its values.
-func (h *Handlers) post(show view, change change) fiber.Handler {
+func (h *Handlers) post(change change) fiber.Handler {
 	return func(c *fiber.Ctx) error {
 		if err := h.Guard.Allow(request.Principal(c), auth.ManageAccounts, auth.Cluster); err != nil {
 			return err
@@ -110,16 +104,7 @@ func (h *Handlers) post(show view, change change) fiber.Handler {
 		if err != nil {
 			return err
 		}
-		f := &form{fields: sent.Values}
-		err = change(c, f)
-		for _, kind := range []error{command.ErrInvalid, command.ErrNotFound, command.ErrTooLarge, accounts.ErrExists} {
-			if errors.Is(err, kind) {
-				f.problem = page.Sentence(strings.TrimPrefix(err.Error(), kind.Error()+": "))
-				c.Status(http.StatusBadRequest)
-				return show(c, f)
-			}
-		}
-		return err
+		return change(c, &form{page.NewEdit(sent), sent.Values})
 	}
 }
 
@@ -130,14 +115,13 @@ type frame struct {
 	Head      page.AdminHead
 	Root, URL string
 	CanChange bool
-	Problem   string
 	Saved     bool
 }
 
-func (h *Handlers) frame(c *fiber.Ctx, f *form, tab string, below ...string) frame {
+func (h *Handlers) frame(c *fiber.Ctx, tab string, below ...string) frame {
 	return frame{
-		Head: page.NewAdminHead(c, tab), Root: page.Root(c), URL: path(c, tab, below...), Problem: f.problem,
-		Saved:     c.Query("saved") != "",
+		Head: page.NewAdminHead(c, tab), Root: page.Root(c), URL: path(c, tab, below...),
+		Saved:     c.Query("saved") != "" && !page.IsRefilled(c),
 		CanChange: h.Guard.Allow(request.Principal(c), auth.ManageAccounts, auth.Cluster) == nil,
 	}
 }
@@ -169,7 +153,7 @@ func (h *Handlers) ask(c *fiber.Ctx, f *form, tab string, q question, act func()
 	if f.get("sure") != "" {
 		return saved(c, act(), tab)
 	}
-	q.frame, q.Do = h.frame(c, f, tab, q.Name), f.get("do")
+	q.frame, q.Do = h.frame(c, tab, q.Name), f.get("do")
 	return h.send(c, "question", q.Verb+" "+q.Name, q)
 }
 
@@ -206,9 +190,6 @@ func find[T any](c *fiber.Ctx, all []T, textOf func(T) string) ([]T, search) {
 	}
 	return all[first:last], s
 }
-
-// words splits a list of names that cannot contain blanks or commas.
-func words(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
 func nameInPath(c *fiber.Ctx) (string, error) {
 	return request.Param(c, cmp.Or(c.Route().Params...))

@@ -11,17 +11,19 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/auth"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/userapi"
 )
 
-func siteState(s *state.Site, now sites.Status) string {
+func (h *Handlers) siteState(s *state.Site) string {
+	word := page.SiteBadge(h.Status.State(s)).Word
 	if s.ClosedUs == 0 || s.RevokedUs > 0 {
-		return sites.StateWord(s, now)
+		return word
 	}
-	return sites.StateWord(s, now) + ", drained"
+	return word + ", drained"
 }
 
 func (h *Handlers) siteEntries(c *fiber.Ctx) (rows []entry, err error) {
@@ -31,42 +33,54 @@ func (h *Handlers) siteEntries(c *fiber.Ctx) (rows []entry, err error) {
 	}
 	rules, err := h.rules(c, siteKind)
 	for _, s := range all {
-		rows = append(rows, entry{s.Name, path(c, "sites", s.Name), s.Title, siteState(s, h.Sites.Status(s.Name)),
+		rows = append(rows, entry{s.Name, path(c, "sites", s.Name), s.Title, h.siteState(s),
 			cmp.Or(ownerText(s), whoText(rules[s.Name]))})
 	}
 	return rows, err
 }
 
-func (h *Handlers) showSites(c *fiber.Ctx, f *form) error {
+func (h *Handlers) showSites(c *fiber.Ctx) error {
 	rows, err := h.siteEntries(c)
 	if err != nil {
 		return err
 	}
-	return h.sendList(c, f, "sites", listPage{Word: "Site", Rows: rows})
+	return h.sendList(c, "sites", listPage{Word: "Site", Rows: rows})
 }
 
-func (h *Handlers) showSite(c *fiber.Ctx, f *form) error {
+func (h *Handlers) site(c *fiber.Ctx, name string) (*state.Site, error) {
+	all, err := h.Sites.List(request.Context(c), request.Principal(c))
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(all, func(s *state.Site) bool { return s.Name == name })
+	if i < 0 {
+		return nil, fmt.Errorf("%w: %.64q", sites.ErrNotFound, name)
+	}
+	return all[i], nil
+}
+
+func (h *Handlers) showSite(c *fiber.Ctx) error {
 	name, err := nameInPath(c)
 	if err != nil {
 		return err
 	}
-	all, err := h.Sites.List(request.Context(c), request.Principal(c))
+	s, err := h.site(c, name)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(all, func(s *state.Site) bool { return s.Name == name })
-	if i < 0 {
-		return fmt.Errorf("%w: %.64q", sites.ErrNotFound, name)
-	}
-	s, now := all[i], h.Sites.Status(name)
-	return h.sendEntry(c, f, entryPage{
-		entry: entry{Name: name, Title: s.Title, State: siteState(s, now), Who: ownerText(s)},
+	now := h.Sites.Status(name)
+	content := entryPage{
+		entry: entry{Name: name, Title: s.Title, State: h.siteState(s), Who: ownerText(s)},
 		kind:  siteKind, Closed: s.ClosedText(),
-		CanRevoke: s.RevokedUs == 0,
+		CanRevoke: s.RevokedUs == 0, IsPersonal: s.Owner != "",
 		Facts: [][2]string{{"Jobs there", page.Number(int64(now.OpenAttempts))}, {"Batch system", now.Batch},
 			{"Agent", now.Version}, {"Tags", strings.Join(now.Tags, ", ")}},
 		Links: [][2]string{{"Its jobs", page.Path(c, "jobs") + "?site=" + url.QueryEscape(name)}},
-	}, false)
+	}
+	if s.EnrolledUs > 0 && s.RevokedUs == 0 && h.Guard.Allow(request.Principal(c), auth.ManageSite, auth.Site(name)) == nil {
+		content.Links = append(content.Links, [2]string{"Downtimes and tests", page.Path(c, "site", name)})
+	}
+	return h.sendEntry(c, content, false)
 }
 
 func (h *Handlers) changeSite(c *fiber.Ctx, f *form) error {
@@ -88,7 +102,11 @@ func (h *Handlers) changeSite(c *fiber.Ctx, f *form) error {
 	case "remove":
 		return h.remove(c, f, "sites", userapi.Removal{Kind: "site", Name: name})
 	}
-	return h.changeEntry(c, f, siteKind, name)
+	s, err := h.site(c, name)
+	if err != nil {
+		return err
+	}
+	return h.changeEntry(c, f, siteKind, name, s.ClosedText())
 }
 
 func ownerText(s *state.Site) string {

@@ -2,6 +2,7 @@ package managepage
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -21,7 +22,6 @@ type usersPage struct {
 	frame
 	Search search
 	Rows   []userRow
-	New    userRow
 }
 
 type userRow struct {
@@ -34,13 +34,12 @@ func userRowOf(c *fiber.Ctx, u *state.User) userRow {
 		strings.Join(u.Groups, ", "), u.Disabled}
 }
 
-func (h *Handlers) showUsers(c *fiber.Ctx, f *form) error {
+func (h *Handlers) showUsers(c *fiber.Ctx) error {
 	all, err := h.Accounts.Users(request.Context(c), request.Principal(c))
 	if err != nil {
 		return err
 	}
-	content := usersPage{frame: h.frame(c, f, "users"),
-		New: userRow{Name: f.get("name"), FullName: f.get("full-name"), Email: f.get("email")}}
+	content := usersPage{frame: h.frame(c, "users")}
 	all, content.Search = find(c, all, func(u *state.User) string {
 		return strings.Join(slices.Concat([]string{u.Name, u.FullName, u.Email}, u.Roles, u.Groups), " ")
 	})
@@ -52,7 +51,11 @@ func (h *Handlers) showUsers(c *fiber.Ctx, f *form) error {
 
 func (h *Handlers) addUser(c *fiber.Ctx, f *form) error {
 	u := &command.SaveUser{Name: f.get("name"), Create: true, FullName: new(f.get("full-name")), Email: new(f.get("email"))}
-	return saved(c, h.Accounts.SaveUser(request.Context(c), request.Principal(c), u), "users", u.Name)
+	if err := accounts.CheckEmail(*u.Email); err != nil {
+		return page.AtField("email", err)
+	}
+	err := h.Accounts.SaveUser(request.Context(c), request.Principal(c), u)
+	return saved(c, page.AtField("name", err), "users", u.Name)
 }
 
 type userPage struct {
@@ -63,6 +66,8 @@ type userPage struct {
 	Jobs, Space      string // that the user has now
 	JobsURL, LogURL  string
 	Invitation       string
+	CanInvite        bool
+	InvitationEnd    string
 	Tokens           []tokenRow
 }
 
@@ -71,23 +76,23 @@ type tokenRow struct {
 	Expires         time.Time
 }
 
-func (h *Handlers) showUser(c *fiber.Ctx, f *form) error {
+func (h *Handlers) showUser(c *fiber.Ctx) error { return h.sendUser(c, "") }
+
+// sendUser answers with the page of a user. invitation is a new link, which is shown once, or "".
+func (h *Handlers) sendUser(c *fiber.Ctx, invitation string) error {
 	name, err := nameInPath(c)
 	if err != nil {
 		return err
 	}
 	ctx, p := request.Context(c), request.Principal(c)
-	a, err := h.Accounts.Account(ctx, p, name)
+	a, err := h.account(c, name)
 	if err != nil {
 		return err
 	}
-	u := userRowOf(c, a.User)
-	u.FullName, u.Email = f.or("save", "full-name", u.FullName), f.or("save", "email", u.Email)
-	u.Roles, u.Groups = f.or("save", "roles", u.Roles), f.or("save", "groups", u.Groups)
-	u.Disabled = f.or("save", "disabled", map[bool]string{true: "on"}[u.Disabled]) != ""
 	content := userPage{
-		frame: h.frame(c, f, "users", name), userRow: u, Limits: limitsOf(a.User.MaxJobs, a.User.MaxBytes).or(f),
-		Created: state.Time(a.User.CreatedUs), Removed: state.Time(a.User.RemovedUs), Invitation: f.link,
+		frame: h.frame(c, "users", name), userRow: userRowOf(c, a.User), Limits: limitsOf(a.User.MaxJobs, a.User.MaxBytes),
+		Created: state.Time(a.User.CreatedUs), Removed: state.Time(a.User.RemovedUs), Invitation: invitation,
+		CanInvite: a.User.Application == "", InvitationEnd: invitationEnd(a.User),
 		Jobs: usedOf(a.UsedJobs, a.MaxJobs, page.Number), Space: usedOf(a.UsedBytes, a.MaxBytes, page.Bytes),
 		JobsURL: page.Path(c, "jobs") + "?owner=" + url.QueryEscape(name),
 		LogURL:  path(c, "audit") + "?user=" + url.QueryEscape(name),
@@ -109,6 +114,15 @@ func (h *Handlers) showUser(c *fiber.Ctx, f *form) error {
 	return h.send(c, "user", name, content)
 }
 
+// invitationEnd tells the valid invitation of a user from others. It is "" if there is none.
+func invitationEnd(u *state.User) string {
+	end := state.Time(u.Invitation.GetExpiresUs())
+	if end.Before(time.Now()) {
+		return ""
+	}
+	return end.Format(time.RFC3339Nano)
+}
+
 func usedOf(used, limit int64, text func(int64) string) string {
 	if limit == 0 {
 		return text(used) + ", no limit"
@@ -124,25 +138,75 @@ func (h *Handlers) changeUser(c *fiber.Ctx, f *form) error {
 	ctx, p := request.Context(c), request.Principal(c)
 	switch f.get("do") {
 	case "save":
-		u := &command.SaveUser{
-			Name: name, FullName: new(f.get("full-name")), Email: new(f.get("email")), Disabled: new(f.get("disabled") != ""),
-			Roles: &command.Names{Names: words(f.get("roles"))}, Groups: &command.Names{Names: words(f.get("groups"))},
-		}
-		if u.MaxJobs, u.MaxBytes, err = readLimits(f); err != nil {
+		return saved(c, h.saveUser(c, f, name), "users", name)
+	case "invite":
+		a, err := h.account(c, name)
+		if err != nil {
 			return err
 		}
-		return saved(c, h.Accounts.SaveUser(ctx, p, u), "users", name)
-	case "invite":
+		if end := invitationEnd(a.User); end != "" && f.Unchanged("invitation", end) != nil {
+			return page.Conflict("a link was created for this user meanwhile, and is still valid; if it is lost, replace it")
+		}
 		secret, _, err := h.Accounts.Invite(ctx, p, name)
 		if err != nil {
 			return err
 		}
-		f.link = request.InvitationURL(c, secret)
-		return h.showUser(c, f)
+		return h.sendUser(c, request.InvitationURL(c, secret))
 	case "revoke":
 		return saved(c, h.Accounts.RevokeToken(ctx, p, f.get("token")), "users", name)
 	case "remove":
 		return h.remove(c, f, "users", userapi.Removal{Kind: "user", Name: name})
 	}
 	return errUnknownAction
+}
+
+// account returns the account of a user. It fails for anonymous callers, who have limits but no record.
+func (h *Handlers) account(c *fiber.Ctx, name string) (*accounts.Account, error) {
+	a, err := h.Accounts.Account(request.Context(c), request.Principal(c), name)
+	if err == nil && a.User == nil {
+		return nil, fmt.Errorf("%w: there is no user %.150q", command.ErrNotFound, name)
+	}
+	return a, err
+}
+
+// DisabledBox is the value that the box "Disabled" sends.
+func (u userRow) DisabledBox() string {
+	if u.Disabled {
+		return "on"
+	}
+	return ""
+}
+
+// saveUser stores the fields that the operator has changed.
+func (h *Handlers) saveUser(c *fiber.Ctx, f *form, name string) error {
+	a, err := h.account(c, name)
+	if err != nil {
+		return err
+	}
+	now := a.User
+	u := &command.SaveUser{Name: name, FullName: f.newText("full-name", now.FullName), Email: f.newText("email", now.Email)}
+	unchecked := "full-name" // the field that a refusal of the cluster is about
+	if box, changed := f.Text("disabled", userRowOf(c, now).DisabledBox()); changed {
+		u.Disabled, unchecked = new(box != ""), "disabled"
+	}
+	if roles, changed := f.Words("roles", now.Roles); changed {
+		u.Roles, unchecked = &command.Names{Names: roles}, "roles"
+	}
+	if groups, changed := f.Words("groups", now.Groups); changed {
+		u.Groups = &command.Names{Names: groups}
+	}
+	if u.MaxJobs, u.MaxBytes, err = readLimits(f, limitsOf(now.MaxJobs, now.MaxBytes)); err != nil {
+		return err
+	}
+
+	if err := accounts.CheckEmail(u.GetEmail()); err != nil {
+		return page.AtField("email", err)
+	}
+	for _, group := range u.Groups.GetNames() {
+		if isFixedGroup(group) || !h.hasGroup(group) {
+			err := fmt.Errorf("%w: there is no group %.64q that users can be added to", command.ErrInvalid, group)
+			return page.AtField("groups", err)
+		}
+	}
+	return page.AtField(unchecked, h.Accounts.SaveUser(request.Context(c), request.Principal(c), u))
 }

@@ -45,7 +45,7 @@ type listPage struct {
 type siteRow struct {
 	userapi.SiteStatus
 	Size      string
-	Badge     badge
+	Badge     page.Badge
 	IsOffline bool
 	Tests     string // how many have not passed
 	Downtime  *userapi.Downtime
@@ -58,16 +58,9 @@ type siteRow struct {
 	Ended, Failed int64
 }
 
-// badge is a state, with the name of its shape and colour in the style sheet.
-type badge struct{ State, Word string }
-
-var stateBadges = map[string]badge{
-	userapi.SiteOnline: {"ok", "Online"}, userapi.SitePaused: {"warn", "Takes no jobs"},
-	userapi.SiteDowntime: {"off", "In downtime"}, userapi.SiteOffline: {"bad", "Offline"},
-}
-
-var outcomeBadges = map[string]badge{
-	definition.Passed: {"ok", "Passed"}, definition.Failed: {"bad", "Failed"}, definition.Differs: {"warn", "Differs"},
+var outcomeBadges = map[string]page.Badge{
+	definition.Passed: {State: "ok", Word: "Passed"}, definition.Failed: {State: "bad", Word: "Failed"},
+	definition.Differs: {State: "warn", Word: "Differs"},
 }
 
 var batchNames = map[string]string{
@@ -88,7 +81,7 @@ type codeRow struct {
 
 // cell is a code at a site. Without a badge, it has only the text.
 type cell struct {
-	Badge     badge
+	Badge     page.Badge
 	IsRunning bool
 	Text      string
 }
@@ -183,7 +176,7 @@ func (l *listing) load(ctx context.Context) (*listPage, error) {
 
 func (l *listing) siteRow(site userapi.SiteStatus) siteRow {
 	row := siteRow{
-		SiteStatus: site, Badge: stateBadges[site.State], IsOffline: site.State == userapi.SiteOffline,
+		SiteStatus: site, Badge: page.SiteBadge(site.State), IsOffline: site.State == userapi.SiteOffline,
 		IsDown: site.State == userapi.SiteDowntime, Tests: testsText(site.Codes),
 	}
 	row.Batch, row.Reason = cmp.Or(batchNames[site.Batch], site.Batch, "–"), page.Sentence(site.Reason)
@@ -261,7 +254,11 @@ func (l *listing) addCodes(p *listPage, sites []userapi.SiteStatus) {
 		p.Findings = append(p.Findings, findings(l.root, &site)...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(cells)) {
-		p.Codes = append(p.Codes, codeRow{Name: name, URL: l.root + request.EscapePath("codes", name), Cells: cells[name]})
+		row := codeRow{Name: name, Cells: cells[name]}
+		if l.Guard.Allow(l.user, auth.CreateJob, auth.Cluster) == nil { // the page of a code is its form
+			row.URL = l.root + request.EscapePath("codes", name)
+		}
+		p.Codes = append(p.Codes, row)
 	}
 }
 

@@ -1,7 +1,7 @@
 package sitepage
 
 import (
-	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/state"
 	"consort/shared/userapi"
 	"consort/shared/value"
 )
@@ -19,56 +20,68 @@ import (
 // fieldTime is the layout of a field for a time.
 const fieldTime = "2006-01-02T15:04"
 
-// form has the fields of a form that was sent, and why it was refused.
+// form is what a browser has sent.
 type form struct {
-	Fields  map[string]string
-	Problem string
+	*page.Edit
+	fields map[string][]string
 }
 
-func readForm(c *fiber.Ctx, names ...string) (*form, error) {
+func readForm(c *fiber.Ctx) (*form, error) {
 	sent, err := request.ParseForm(c, request.Limits{Form: 32 << 10, Value: 8 << 10}, nil)
 	if err != nil {
 		return nil, err
 	}
-	f := &form{Fields: map[string]string{}}
-	for _, name := range names {
-		if f.Fields[name], _, err = sent.Take(name); err != nil {
-			return nil, err
-		}
-	}
-	return f, nil
+	return &form{page.NewEdit(sent), sent.Values}, nil
 }
+
+func (f *form) get(name string) string { return strings.TrimSpace(strings.Join(f.fields[name], " ")) }
 
 // time returns a field that is a time in UTC. It is zero if the field is empty.
 func (f *form) time(name string) (time.Time, error) {
-	if strings.TrimSpace(f.Fields[name]) == "" {
+	if f.get(name) == "" {
 		return time.Time{}, nil
 	}
-	t, err := value.ParseTime(f.Fields[name])
+	t, err := value.ParseTime(f.get(name))
 	if err != nil {
-		return t, httperror.BadRequest("the field " + name + " " + err.Error())
+		return t, page.AtField(name, httperror.BadRequest("the time "+err.Error()))
 	}
 	return t, nil
 }
 
-// keeps reports whether an error is about the fields. Then the form is shown again, with what the user has typed.
-func (f *form) keeps(c *fiber.Ctx, err error) bool {
-	answer := httperror.Classify(err)
-	if answer.Status != http.StatusBadRequest && answer.Status != http.StatusRequestEntityTooLarge {
-		return false
+// editedTime is time for a stored value, which keeps its seconds unless the user has changed the field.
+func (f *form) editedTime(name string, current time.Time) (t time.Time, changed bool, err error) {
+	if _, changed = f.Text(name, fieldText(current)); !changed {
+		return current, false, nil
 	}
-	f.Problem = page.Sentence(answer.Message)
-	c.Status(answer.Status)
-	return true
+	t, err = f.time(name)
+	return t, true, err
+}
+
+func fieldText(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(fieldTime)
 }
 
 // sitePage is the page on which a site is managed.
 type sitePage struct {
 	*userapi.SiteStatus
-	*form
 	Root, Action string
-	Badge        badge
+	Badge        page.Badge
 	Findings     []finding
+	Planned      []downtimeRow
+	Changed      *downtimeRow // the downtime in the form; nil: the form adds one
+	Closed       string       // see closedText
+	MayResume    bool
+}
+
+// closedText returns what users read about a drained site, or "".
+func closedText(site *userapi.SiteStatus) string {
+	if !site.Drained {
+		return ""
+	}
+	return site.Reason
 }
 
 // managedSite returns the name of the site in the path, if the user may manage it.
@@ -85,18 +98,25 @@ func (h *Handlers) getSite(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return h.sendSite(c, name, new(form))
-}
-
-func (h *Handlers) sendSite(c *fiber.Ctx, name string, f *form) error {
-	site, err := h.Status.Get(request.Context(c), request.Principal(c), name)
+	user := request.Principal(c)
+	site, err := h.Status.Get(request.Context(c), user, name)
 	if err != nil {
 		return err
 	}
-	return h.pages.Send(c, "site", page.Page{Title: name, Section: "sites", Content: sitePage{
-		SiteStatus: site, form: f, Root: page.Root(c), Action: page.Path(c, "site", name), Badge: stateBadges[site.State],
-		Findings: findings(page.Root(c), site),
-	}})
+	all, err := h.Sites.All()
+	if err != nil {
+		return err
+	}
+	isStopped := func(s *state.Site) bool { return s.Name == name && s.ClosedByOperator && s.Owner == user.Owner() }
+	p := sitePage{
+		SiteStatus: site, Root: page.Root(c), Action: page.Path(c, "site", name), Badge: page.SiteBadge(site.State),
+		Findings: findings(page.Root(c), site), Closed: closedText(site), MayResume: !slices.ContainsFunc(all, isStopped),
+		Changed: findDowntime(site, c.Query("downtime")),
+	}
+	for _, d := range site.Downtimes {
+		p.Planned = append(p.Planned, downtimeRow{d})
+	}
+	return h.pages.Send(c, "site", page.Page{Title: name, Section: "sites", Content: p})
 }
 
 func (h *Handlers) postSite(c *fiber.Ctx) error {
@@ -104,88 +124,89 @@ func (h *Handlers) postSite(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	f, err := readForm(c, "do", "start", "end", "reason", "message")
+	f, err := readForm(c)
 	if err != nil {
 		return err
 	}
-	switch err := h.changeSite(c, name, f); {
-	case err == nil && f.Fields["do"] == "test":
-		return page.SeeOther(c, page.Path(c, "sites")+"?q="+name)
-	case err == nil:
-		return page.SeeOther(c, page.Path(c, "site", name))
-	case f.keeps(c, err):
-		return h.sendSite(c, name, f)
-	default:
+	if err := h.changeSite(c, name, f); err != nil {
 		return err
 	}
+	if f.get("do") == "test" {
+		return page.SeeOther(c, page.Path(c, "sites")+"?q="+name)
+	}
+	return page.SeeOther(c, page.Path(c, "site", name))
 }
 
 func (h *Handlers) changeSite(c *fiber.Ctx, name string, f *form) error {
 	ctx, p := request.Context(c), request.Principal(c)
-	start, err := f.time("start")
+	site, err := h.Status.Get(ctx, p, name)
 	if err != nil {
 		return err
 	}
-	switch do := f.Fields["do"]; do {
+	switch do := f.get("do"); do {
 	case "plan":
-		end, err := f.time("end")
-		if err != nil {
-			return err
-		}
-		return h.Sites.PlanDowntime(ctx, p, name, start, end, f.Fields["reason"])
+		return h.addDowntime(c, site, f)
+	case "change":
+		return h.changeDowntime(c, site, f)
 	case "cancel":
-		return h.Sites.CancelDowntime(ctx, p, name, start)
+		return h.cancelDowntime(c, site, f)
 	case "test":
 		return h.Sites.RequestTests(ctx, p, name)
 	case "drain", "resume":
+		if err := f.Unchanged("closed", closedText(site)); err != nil {
+			return err
+		}
 		return h.Accounts.SetClosed(ctx, p, &command.SetClosed{
-			Kind: command.SetAccess_SITE, Name: name, Closed: do == "drain", Message: f.Fields["message"],
+			Kind: command.SetAccess_SITE, Name: name, Closed: do == "drain", Message: f.get("message"),
 		})
 	}
-	return httperror.BadRequest(`the field "do" must be plan, cancel, test, drain or resume`)
+	return httperror.BadRequest(`the field "do" must be plan, change, cancel, test, drain or resume`)
 }
 
 // announcementPage is the page on which the announcement is changed.
-type announcementPage struct {
-	*form
-	Action string
-}
+type announcementPage struct{ Action, Text, Until string }
 
 func (h *Handlers) getAnnouncement(c *fiber.Ctx) error {
 	if err := h.Guard.Allow(request.Principal(c), auth.ManageCluster, auth.Cluster); err != nil {
 		return err
 	}
 	now := h.Sites.Announcement()
-	f := &form{Fields: map[string]string{"text": now.GetText()}}
-	if now.GetUntilUs() > 0 {
-		f.Fields["until"] = time.UnixMicro(now.UntilUs).UTC().Format(fieldTime)
-	}
-	return h.sendAnnouncement(c, f)
-}
-
-func (h *Handlers) sendAnnouncement(c *fiber.Ctx, f *form) error {
-	return h.pages.Send(c, "announcement", page.Page{
-		Title: "Announcement", Section: "sites", Content: announcementPage{f, page.Path(c, "announcement")},
-	})
+	return h.pages.Send(c, "announcement", page.Page{Title: "Announcement", Section: "sites", Content: announcementPage{
+		Action: page.Path(c, "announcement"), Text: now.GetText(), Until: fieldText(state.Time(now.GetUntilUs())),
+	}})
 }
 
 func (h *Handlers) postAnnouncement(c *fiber.Ctx) error {
 	if err := h.Guard.Allow(request.Principal(c), auth.ManageCluster, auth.Cluster); err != nil {
 		return err
 	}
-	f, err := readForm(c, "text", "until")
+	f, err := readForm(c)
 	if err != nil {
 		return err
 	}
-	until, err := f.time("until")
-	if err == nil {
-		err = h.Sites.Announce(request.Context(c), request.Principal(c), f.Fields["text"], until)
+	if err := h.announce(c, f); err != nil {
+		return err
 	}
-	switch {
-	case err == nil:
-		return page.SeeOther(c, page.Path(c, "announcement"))
-	case f.keeps(c, err):
-		return h.sendAnnouncement(c, f)
+	return page.SeeOther(c, page.Path(c, "announcement"))
+}
+
+func (h *Handlers) announce(c *fiber.Ctx, f *form) error {
+	now := h.Sites.Announcement()
+	text, textChanged := f.Text("text", now.GetText())
+	until, untilChanged, err := f.editedTime("until", state.Time(now.GetUntilUs()))
+	if err != nil {
+		return err
 	}
-	return err
+	if err := f.Err(); err != nil || !textChanged && !untilChanged {
+		return err
+	}
+	if untilChanged && !until.IsZero() {
+		if text == "" {
+			return page.AtField("text", httperror.BadRequest("there is a time, but no text to show until then"))
+		}
+		if until.Before(time.Now()) {
+			return page.AtField("until", httperror.BadRequest("this time has passed, so nobody would see the text"))
+		}
+	}
+	return page.AtField("text", h.Sites.Announce(request.Context(c), request.Principal(c), text, until))
 }

@@ -1,7 +1,7 @@
 // Package sitepage has the pages about sites:
 //
 //	list.go    /sites          for all users: which sites take jobs, and which code works where
-//	manage.go  /site/<name>    for its administrators: downtimes, draining, tests
+//	manage.go  /site/<name>    for its administrators: draining, tests, and downtimes (downtimes.go)
 //	           /announcement   for operators: the text that every page shows
 //
 // The page of one site is not below /sites/, where agents have their API.

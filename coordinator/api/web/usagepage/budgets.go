@@ -2,7 +2,7 @@ package usagepage
 
 import (
 	"cmp"
-	"net/http"
+	"errors"
 	"net/url"
 	"strconv"
 	"time"
@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/coordinator/usage"
 	"consort/shared/usagetext"
@@ -50,8 +51,7 @@ func (p *usagePage) addBudgets(budgets []userapi.Budget, q *usage.Query, now tim
 		if p.MayChange {
 			r.ChangeURL = p.Root + "/usage/budget?" + url.Values{
 				"group": {b.Group}, "site": {b.Site}, "from": {state.MonthOf(b.After).String()},
-				"to": {(state.MonthOf(b.Before) - 1).String()}, "hours": {strconv.FormatFloat(b.CoreHours, 'f', -1, 64)},
-				"exists": {"true"},
+				"to": {(state.MonthOf(b.Before) - 1).String()}, "exists": {"true"},
 			}.Encode()
 		}
 		p.Budgets = append(p.Budgets, r)
@@ -62,12 +62,12 @@ func (p *usagePage) addBudgets(budgets []userapi.Budget, q *usage.Query, now tim
 type budgetForm struct {
 	Group, Site, From, To, Hours string
 	Exists, Remove               string // "" for no
-	Root, Problem                string
+	Root                         string
 }
 
 func (f *budgetForm) fields() map[string]*string {
 	return map[string]*string{
-		"group": &f.Group, "site": &f.Site, "from": &f.From, "to": &f.To, "hours": &f.Hours, "exists": &f.Exists,
+		"group": &f.Group, "site": &f.Site, "from": &f.From, "to": &f.To, "exists": &f.Exists,
 		"remove": &f.Remove,
 	}
 }
@@ -81,7 +81,33 @@ func (h *Handlers) getBudget(c *fiber.Ctx) error {
 	if err := readQuery(c, f.fields()); err != nil {
 		return err
 	}
+	if f.Exists != "" {
+		stored, err := h.storedHours(c, f)
+		if err != nil {
+			return err
+		}
+		f.Hours = stored
+		if stored == "" { // it was removed, so the form offers to add it
+			f.Exists = ""
+		}
+	}
 	return h.send(c, "budget", "Budget", f)
+}
+
+// storedHours returns the size of the budget that has the group, site and period of a form; "" if there is none.
+func (h *Handlers) storedHours(c *fiber.Ctx, f *budgetForm) (string, error) {
+	after, before, err := period(f.From, f.To)
+	if err != nil {
+		return "", err
+	}
+	all, err := h.usage.Budgets(request.Context(c), request.Principal(c))
+	for _, b := range all {
+		isOfPeriod := state.MonthOf(b.After).String() == after && state.MonthOf(b.Before).String() == before
+		if isOfPeriod && b.Group == f.Group && b.Site == f.Site {
+			return strconv.FormatFloat(b.CoreHours, 'f', -1, 64), nil
+		}
+	}
+	return "", err
 }
 
 func (h *Handlers) postBudget(c *fiber.Ctx) error {
@@ -92,34 +118,60 @@ func (h *Handlers) postBudget(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	f := &budgetForm{Root: page.Root(c)}
+	if err := h.saveBudget(c, form); err != nil {
+		return err
+	}
+	return page.SeeOther(c, page.Path(c, "usage")+"#budgets")
+}
+
+func (h *Handlers) saveBudget(c *fiber.Ctx, form *request.Form) error {
+	f, edit := new(budgetForm), page.NewEdit(form)
 	if err := readFields(form, f.fields()); err != nil {
 		return err
 	}
-	if err = h.saveBudget(c, f); err == nil {
-		return page.SeeOther(c, page.Path(c, "usage")+"#budgets")
-	}
-	refusal := httperror.Classify(err)
-	if refusal.Status != http.StatusBadRequest && refusal.Status != http.StatusNotFound {
+	stored, err := h.storedHours(c, f)
+	if err != nil {
 		return err
 	}
-	f.Problem = page.Sentence(page.PlainError(refusal.Message))
-	c.Status(http.StatusBadRequest)
-	return h.send(c, "budget", "Budget", f)
-}
+	if f.Exists == "" && stored != "" {
+		return page.AtField("group", page.Conflict("this group has a budget of "+stored+" core hours for the same site "+
+			"and months; to change it, click it in the list of budgets"))
+	}
+	if f.Exists != "" && stored == "" {
+		return page.Conflict("nothing was done, because this budget was removed meanwhile")
+	}
 
-func (h *Handlers) saveBudget(c *fiber.Ctx, f *budgetForm) (err error) {
+	ctx, user := request.Context(c), request.Principal(c)
 	b := userapi.SetBudget{Site: f.Site}
 	if b.After, b.Before, err = period(f.From, f.To); err != nil {
 		return err
 	}
 	if f.Remove != "" {
-		return h.usage.RemoveBudget(request.Context(c), request.Principal(c), f.Group, b)
+		if err := edit.Unchanged("hours", stored); err != nil {
+			return err
+		}
+		return h.usage.RemoveBudget(ctx, user, f.Group, b)
 	}
-	hours, err := value.ParseNumber(f.Hours)
+	text, changed := edit.Text("hours", stored)
+	if err := edit.Err(); err != nil || !changed && stored != "" {
+		return err
+	}
+	hours, err := value.ParseNumber(text)
 	if err != nil {
-		return httperror.BadRequest("core hours: " + err.Error())
+		return page.AtField("hours", httperror.BadRequest("core hours: "+err.Error()))
 	}
 	b.CoreHours = new(hours.Float(64))
-	return h.usage.SetBudget(request.Context(c), request.Principal(c), f.Group, b)
+	err = h.usage.SetBudget(ctx, user, f.Group, b)
+	return page.AtField(h.refusedField(f, err), err)
+}
+
+// refusedField returns the field of a budget that an error of the cluster is about.
+func (h *Handlers) refusedField(f *budgetForm, err error) string {
+	switch {
+	case !errors.Is(err, command.ErrNotFound):
+		return "hours"
+	case f.Group == state.GroupAnonymous, h.usage.Guard.HasAccount(state.Reader{Name: f.Group, IsGroup: true}):
+		return "site"
+	}
+	return "group"
 }

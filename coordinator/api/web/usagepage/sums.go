@@ -2,7 +2,9 @@ package usagepage
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/coordinator/usage"
 	"consort/shared/ids"
@@ -40,6 +43,8 @@ type usagePage struct {
 	Budgets      []budgetRow
 	MayChange    bool // budgets
 	Method       string
+	// Mistake is what is wrong with the month in the field WrongField. Then the page has only its form.
+	Mistake, WrongField string
 }
 
 // view is what the user has chosen. Of is everybody, or a dimension, a colon and a name.
@@ -81,13 +86,13 @@ func (v view) query() (q userapi.UsageQuery, err error) {
 func period(from, to string) (after, before string, err error) {
 	first, err := usage.ParseMonth("from", from)
 	if err != nil {
-		return "", "", err
+		return "", "", page.AtField("from", err)
 	}
 	last, err := usage.ParseMonth("to", to)
 	if err == nil && last < first {
 		err = httperror.BadRequest("the last month is before the first one")
 	}
-	return first.String(), (last + 1).String(), err
+	return first.String(), (last + 1).String(), page.AtField("to", err)
 }
 
 func (h *Handlers) getUsage(c *fiber.Ctx) error {
@@ -103,6 +108,20 @@ func (h *Handlers) getUsage(c *fiber.Ctx) error {
 	if err := readQuery(c, map[string]*string{"of": &v.Of, "from": &v.From, "to": &v.To, "by": &v.By}); err != nil {
 		return err
 	}
+	err = h.sendUsage(c, v, rights)
+	mistake, isAtField := errors.AsType[*command.FieldError](err)
+	if !isAtField {
+		return err
+	}
+	c.Status(http.StatusBadRequest)
+	return h.send(c, "usage", "Usage", &usagePage{
+		view: v, Root: page.Root(c), Choices: choices(rights, v.Of), WrongField: mistake.Field,
+		Mistake: page.Sentence(httperror.Problems(err)[0].Why),
+	})
+}
+
+func (h *Handlers) sendUsage(c *fiber.Ctx, v view, rights usage.Rights) error {
+	user, now := request.Principal(c), state.MonthOf(h.usage.Now())
 	asked, err := v.query()
 	if err != nil {
 		return err
@@ -113,7 +132,7 @@ func (h *Handlers) getUsage(c *fiber.Ctx) error {
 		return err
 	}
 	if q.Monthly = true; q.Before-q.After > maxMonths {
-		return httperror.BadRequest(fmt.Sprintf("the page shows at most %d months; consort usage --by has no such limit", maxMonths))
+		return page.AtField("from", httperror.BadRequest(fmt.Sprintf("the page shows at most %d months; choose a shorter period", maxMonths)))
 	}
 	report, err := h.usage.Report(request.Context(c), user, q)
 	if err != nil {
@@ -177,7 +196,7 @@ func (h *Handlers) addRows(p *usagePage, rows []*usage.Row, rights usage.Rights)
 	by, shown := usage.Dimensions[p.By], min(len(rows), maxRows)
 	for i, r := range rows[:shown] {
 		next := row{Name: r.Names[by], Class: colour(i), Use: page.NewUse(usage.View(&r.Use))}
-		if rights.All && p.Of == everybody {
+		if rights.All && p.Of == everybody && next.Name != "" {
 			next.URL = view{Of: p.By + ":" + next.Name, From: p.From, To: p.To, By: nextTab[p.By]}.address(p.Root)
 		}
 		if by == state.OfSite {
