@@ -127,7 +127,7 @@ const ofAlice = [
   },
   {
     route: "/sweeps/:name/retry", button: /^Retry/, path: at("/sweeps/forms/retry"), isNew: true,
-    fill: { "value.seconds": "600" }, mistake: { "value.seconds": "soon" },
+    fill: { seconds: "600" }, mistake: { seconds: "soon" },
   },
   { route: "/sweeps/:name/pause", button: "Pause", path: at("/sweeps/forms") },
   { route: "/sweeps/:name/resume", button: "Resume", path: at("/sweeps/forms") },

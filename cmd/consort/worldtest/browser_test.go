@@ -66,7 +66,7 @@ func TestBrowser(t *testing.T) {
 	for _, path := range plays {
 		name := strings.TrimSuffix(filepath.Base(path), ".test.mjs")
 		t.Run(name, func(t *testing.T) {
-			testenv.SoakExcept(t, name, "run", "users", "owner", "links")
+			testenv.SoakExcept(t, name, "run", "users", "owner", "links", "forms")
 			ctx, cancel := context.WithTimeout(t.Context(), browserLimit)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, node, "--test-reporter=spec", path)

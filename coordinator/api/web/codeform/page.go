@@ -23,6 +23,7 @@ type formPage struct {
 
 	Title, Description            string
 	CodesURL, Action              string
+	EditURL                       string // of a draft, for its authors
 	Preview                       string // address that answers with the parts that depend on the values
 	Key, User                     string
 	HasExample                    bool
@@ -107,7 +108,8 @@ type field struct {
 func (f *codeForm) page(a *answers, problems []definition.Problem, results map[string]*resultList) *formPage {
 	p := &formPage{
 		Title: f.code.Title, Description: f.code.Description, CodesURL: f.root + "/", Root: f.root,
-		Action: f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
+		EditURL: f.editURL(),
+		Action:  f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
 		Button: "Run " + f.Jobs.ShownName(f.code.Name, f.code.Version),
 		Expect: f.expectation(a), Programs: f.programs(a),
 		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),
@@ -510,4 +512,13 @@ func (all *parameterFields) add(p *definition.Parameter, shown field) (isAdvance
 	}
 	all.Common = slices.Insert(all.Common, at, shown)
 	return false
+}
+
+// editURL returns the address of the editor if the code is a draft that the user may change, and otherwise "".
+func (f *codeForm) editURL() string {
+	d := f.published.Record
+	if !d.IsDraft() || f.code.IsPrivate() || f.Definitions.AllowChange(f.user, d.Name) != nil {
+		return ""
+	}
+	return f.root + request.EscapePath("publish", d.Ref())
 }
