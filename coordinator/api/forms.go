@@ -113,6 +113,9 @@ func (f *forms) refuse(c *fiber.Ctx, refill *page.Refill, err error) error {
 		refill.Messages = map[string][]string{}
 	}
 	mistake, isAtField := errors.AsType[*command.FieldError](err)
+	if isAtField && answer.Status == http.StatusConflict {
+		refill.Conflict = mistake.Field
+	}
 	for _, p := range httperror.Problems(err) {
 		if isAtField && answer.Status < http.StatusInternalServerError {
 			p.Name = mistake.Field

@@ -218,6 +218,7 @@ const ofOperator = [
 ];
 
 const ofGuest = [
+  { route: "/admin/diagnosis" }, // has only a secret, changes nothing, and exists only without a quorum
   {
     route: "/password", button: "Set the password", path: () => invite("frida"),
     fill: { password, again: password, tokens: true }, mistake: { again: "another long password" },

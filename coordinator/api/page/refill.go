@@ -17,6 +17,7 @@ type Refill struct {
 	Values   url.Values          // as they were sent
 	Messages map[string][]string // by the name of their field; "" is for the whole form
 	Once     string              // if set, the form keeps it, so that it counts as the same one
+	Conflict string // the field whose stored value the messages show, so that sending the form again replaces it
 	IsNews   bool                // the messages are no errors
 
 	isDone bool
@@ -86,6 +87,11 @@ func (r *Refill) fill(main *html.Node) {
 	}
 
 	for _, field := range fields {
+		if name, isWas := strings.CutPrefix(attribute(field, "name"), wasPrefix); isWas && r.keepsWas(name, typed) {
+			setAttribute(field, "value", r.Values.Get(wasPrefix+name))
+		}
+	}
+	for _, field := range fields {
 		name := attribute(field, "name")
 		if name == onceField && r.Once != "" {
 			setAttribute(field, "value", r.Once)
@@ -124,6 +130,16 @@ func (r *Refill) fill(main *html.Node) {
 	setAttribute(note, "autofocus", "")
 	into.InsertBefore(note, into.FirstChild)
 	reveal(note)
+}
+
+// keepsWas reports whether a field stays a change of the value that the user saw first. Otherwise the next save would undo
+// what others have changed since. Boxes need no such memory, because each one that the user left alone is up to date.
+func (r *Refill) keepsWas(name string, typed []*html.Node) bool {
+	shown := r.Values[wasPrefix+name]
+	isText := slices.ContainsFunc(typed, func(field *html.Node) bool {
+		return attribute(field, "name") == name && attribute(field, "type") != "checkbox"
+	})
+	return isText && name != r.Conflict && shown != nil && plain(shown...) != plain(r.Values[name]...)
 }
 
 // findForm returns the form that was sent, or nil. It has the same address and hidden values, and the most fields and

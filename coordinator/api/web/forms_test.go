@@ -66,3 +66,13 @@ func TestFormLeadsOnlyToOwnPages(t *testing.T) {
 		}
 	}
 }
+
+// TestRefusalDoesNotHideOtherChanges has a stale list of roles in a form that is refused for another field.
+func TestRefusalDoesNotHideOtherChanges(t *testing.T) {
+	b := coordtest.NewBrowser(t, coordtest.New(t)).Login(coordtest.Operator)
+	const path = "/admin/users/alice"
+	b.Submit(path, "do", "save", "roles", "auditor", "was.roles", "", "full-name", "Theirs", "was.full-name", "")
+	a := b.SendFrom(path, "", path, "do", "save", "roles", "author:probe", "was.roles", "", "full-name", "Mine",
+		"was.full-name", "")
+	coordtest.CheckHas(t, a.Text(), `name="was.roles" value=""`, `name="was.full-name" value="Theirs"`, `value="Mine"`)
+}
