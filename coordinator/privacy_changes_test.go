@@ -72,6 +72,7 @@ var changes = map[route][]string{
 	{"PUT", "/api/v1/closed"}:                            {`{"kind":"definition","name":"MARK-code","closed":true}`},
 	{"PUT", "/api/v1/account/webhook"}:                   {`{"url":""}`},
 	{"PUT", "/api/v1/account/alerts"}:                    {`{"alerts":"webhook"}`},
+	{"POST", "/admin/diagnosis"}:                         {"token=wrong"},
 	{"POST", "/admin/alerts"}:                            {"alerts=webhook"},
 	{"POST", "/jobs/:id/share"}:                          {"user=bob", "days=9", "remove-group=users"},
 	{"POST", "/api/v1/jobs/:id/links"}:                   {`{"days":9}`},

@@ -155,7 +155,7 @@ func TestBudgetLetsJobsWait(t *testing.T) {
 			t.Errorf("bob sees %+v", others)
 		}
 
-		form := []string{"group", "radio", "from", "2000-01", "to", "2000-01", "hours"}
+		form := []string{"group", "radio", "from", "2000-01", "to", "2000-01", "exists", "true", "was.hours", "10", "hours"}
 		w.PostAs(coordtest.Alice, "/usage/budget", http.StatusForbidden, append(form, "100")...)
 		w.WantWords(w.PostAs(coordtest.Operator, "/usage/budget", http.StatusBadRequest, append(form, "many")...).Text(), "core hours")
 		w.PostAs(coordtest.Operator, "/usage/budget", http.StatusSeeOther, append(form, "100")...)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -46,7 +47,7 @@ Operators also see there whether jobs can reach a site's key or policy.`,
 				if s.Running != nil {
 					running = strconv.Itoa(*s.Running)
 				}
-				rows[i] = []string{s.Name, s.Status, s.Batch, slots, running, timeText(s.LastSeen), s.Title}
+				rows[i] = []string{s.Name, cmp.Or(s.Status, s.State), s.Batch, slots, running, timeText(s.LastSeen), s.Title}
 			}
 			heading := []string{"NAME", "STATE", "BATCH", "FREE SLOTS", "RUNNING", "LAST SEEN (UTC)", "TITLE"}
 			if err := a.printTable(heading, rows); err != nil {

@@ -78,7 +78,7 @@ func newWorld(t *testing.T) *world {
 		reply(rw, userapi.SiteList{Sites: []userapi.Site{{Name: "meudon", Title: "Meudon\x1b[31m", State: "online",
 			Batch: "slurm", Slots: 64, Free: 60, Running: new(4), LastSeen: at(60)},
 			{Name: "lyon", State: "invited", Running: new(0), Closed: "it takes no new jobs at present: new\x1b[31m disks"},
-			{Name: "nancay", State: "online", Slots: 2, Running: new(0), LastSeen: at(60),
+			{Name: "nancay", State: "online", Status: "paused", Slots: 2, Running: new(0), LastSeen: at(60),
 				Problem: "the site's policy cannot be read: policy.toml:2:\x1b[31m x: unknown key"}}})
 	})
 	mux.HandleFunc("POST /api/v1/sites", func(rw http.ResponseWriter, _ *http.Request) {
