@@ -104,11 +104,11 @@ func TestCredentialsNeedConsent(t *testing.T) {
 	}
 
 	// The page of the login changes the same choice.
-	for _, chosen := range [][]string{nil, {"credential", "eso"}} {
+	for _, chosen := range [][]string{{"was.credential", "eso"}, {"credential", "eso"}} {
 		fields := append(chosen, "origin", portalOrigin, "codes", "trial")
 		w.Want(http.StatusOK, b.Send(coordtest.Form("/login/portal", fields...)))
 		w.CreateAs(portal, "trial", "data", private, "PHASE", "RUN")
-		if _, got := w.askForCredential(); got != (chosen != nil) {
+		if _, got := w.askForCredential(); got != (chosen[0] == "credential") {
 			t.Errorf("after the choice %q, the site got the secret: %v", chosen, got)
 		}
 	}
