@@ -59,12 +59,16 @@ func (s *Sheet) commonValue(name string) (items []item, isCommon bool) {
 	return items, true
 }
 
-// RowSetting returns a setting of a row, by its field of UWS.
-func (s *Sheet) RowSetting(row int, field string) []string {
-	if texts, isChanged := s.plan.Rows[row].Settings[field]; isChanged {
-		return texts
+// RowSetting returns a setting of a row, by its field of UWS, without what the reader may not see.
+func (s *Sheet) RowSetting(row int, field string) (shown []string) {
+	texts, isChanged := s.plan.Rows[row].Settings[field]
+	if !isChanged {
+		texts = s.plan.Settings[field]
 	}
-	return s.plan.Settings[field]
+	for _, text := range texts {
+		shown = append(shown, s.veil.Text(s.veil.Value(text)))
+	}
+	return shown
 }
 
 // RowValue returns what the next job of a row would be given for a parameter or resource, without defaults.

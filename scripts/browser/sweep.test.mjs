@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { play } from "./browser.mjs";
-import { sunspots } from "./jobs.mjs";
+import { servers, sunspots } from "./jobs.mjs";
 
 /** varyPeriod fills in the form of the periodogram for two jobs. */
 async function varyPeriod(page, name) {
@@ -33,4 +33,25 @@ play("count a sweep without JavaScript", async (open) => {
   await page.getByLabel("Name of the sweep").press("Enter");
   await page.getByRole("button", { name: "Run 2 jobs" }).waitFor();
   assert.ok(await page.getByRole("radio", { name: /^Keep sunspots\.csv/ }).isChecked(), "the upload was not kept");
+});
+
+play("correct a value of a sweep that has stopped", async (open) => {
+  const name = `stopped-${Date.now()}`;
+  const answer = await fetch(`${servers.open}/api/v1/sweeps`, {
+    method: "POST", headers: { "Content-Type": "application/json" },
+    body: JSON.stringify({
+      name, definition: "probe", values: { fail: ["true"], seconds: ["0"] }, each: [{ name: "text", text: "a,b" }],
+      parallel: 1, maxFailures: 1,
+    }),
+  });
+  assert.equal(answer.status, 201, await answer.text());
+
+  const page = await open({ path: `/sweeps/${name}` });
+  await page.getByRole("link", { name: "Change values…" }).click();
+  await page.locator("#field-fail").fill("perhaps");
+  await page.getByRole("button", { name: "Retry 1 row" }).click();
+  await page.locator("#field-fail[aria-invalid=true]").waitFor();
+  await page.locator("#field-fail").fill("false");
+  await page.getByRole("button", { name: "Retry 1 row" }).click();
+  await page.getByText("2 of 2 completed.").waitFor();
 });

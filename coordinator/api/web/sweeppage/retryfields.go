@@ -153,7 +153,7 @@ func (r *retrying) settingFields(chosen *sweeps.RetryVersion) (all []retryField)
 			f.Empty = cmp.Or(f.Empty, chosen.Duration.Default.String())
 		case setting.MoreMemoryField:
 			f.Choices = []choice{
-				{"", cmp.Or(f.Empty, "as the code decides"), f.Value == ""},
+				{"", cmp.Or(f.Empty, "default"), f.Value == ""},
 				{"true", "yes", f.Value == "true"}, {"false", "no", f.Value == "false"},
 			}
 		}
