@@ -38,6 +38,8 @@ type changePage struct {
 	Dependents                []neighbour
 	KeptUntil                 time.Time
 	Readers                   []reader
+
+	Lost *page.LostHistory // of a deletion
 }
 
 // reader is a user or group with which a sweep is shared. The field with its name ends that.
@@ -91,6 +93,13 @@ func (v *sweepView) sendChange(c *fiber.Ctx, name string) error {
 		Do: name, Title: strings.ToUpper(name[:1]) + name[1:] + " " + v.Record.Name, Name: v.Record.Name,
 		Progress: page.SweepProgress(v.Record), Action: v.below(name), Back: v.home(),
 		Dependents: v.neighbours(dependents), KeptUntil: v.View().Destruction,
+	}
+	if name == "delete" {
+		lost, err := v.Studies.LostHistory(request.Context(c), v.user, userapi.Deletion{Sweep: v.Record.Id})
+		if err != nil {
+			return err
+		}
+		p.Lost = &page.LostHistory{LostHistory: lost, Root: page.Root(c)}
 	}
 	for _, r := range v.Record.Sharing.Readers() {
 		p.Readers = append(p.Readers, reader{r.Kind() + " " + r.Name, "remove-" + r.Kind(), r.Name})
