@@ -46,7 +46,7 @@ play("correct a value of a sweep that has stopped", async (open) => {
   });
   assert.equal(answer.status, 201, await answer.text());
 
-  const page = await open({ path: `/sweeps/${name}` });
+  const page = await open({ path: `/sweeps/${name}`, expected: /status of 400/ });
   await page.getByRole("link", { name: "Change values…" }).click();
   await page.locator("#field-fail").fill("perhaps");
   await page.getByRole("button", { name: "Retry 1 row" }).click();
