@@ -115,7 +115,8 @@ const ofAlice = [
     route: "/jobs/confirm", button: /^Delete/, path: async () => "/jobs/confirm?do=delete&job=" + (await draftJob()).id,
   },
   {
-    route: "/sweeps/:name/keep", button: "Keep the files", fill: { until: "2099-01-01" }, mistake: { until: "2001-01-01" },
+    route: "/sweeps/:name/keep", button: "Keep the files", mistake: { until: "2001-01-01" },
+    fill: { until: new Date(Date.now() + 90 * 24 * 3600_000).toISOString().slice(0, 10) }, // the code allows a year
     async path() {
       await runSweep({ name: "forms", definition: "probe", values: { fail: ["true"] }, each: [{ name: "text", text: "a,b" }] }, alice);
       return "/sweeps/forms/keep";
