@@ -176,14 +176,20 @@ func (s *Service) activity(v *state.View, site string, poll *siteapi.PollRequest
 	if wait, known := day.UsualWait(); known {
 		a.WaitSeconds = new(wait.Seconds())
 	}
+	a.Running, a.Waiting = s.CountJobs(site)
+	return a, nil
+}
+
+// CountJobs returns how many jobs run at a site, and how many wait there.
+func (s *Service) CountJobs(site string) (running, waiting int) {
 	for _, attempt := range s.cfg.State.OpenAttempts(site) {
 		if attempt.Waiting {
-			a.Waiting++
+			waiting++
 		} else {
-			a.Running++
+			running++
 		}
 	}
-	return a, nil
+	return running, waiting
 }
 
 // codesAt returns those of some codes that a site tests, or whose current version it allows. It leaves out the codes

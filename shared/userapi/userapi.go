@@ -374,6 +374,7 @@ type Site struct {
 	Slots    int       `json:"slots,omitempty"`
 	Free     int       `json:"free,omitempty"`
 	Running  *int      `json:"running,omitempty"` // open attempts of all users; only for those who may read them
+	Waiting  int       `json:"waiting,omitempty"` // how many of those wait at the site, mostly in its batch queue
 	Problem  string    `json:"problem,omitempty"` // why the site is online but accepts no jobs
 	LastSeen time.Time `json:"lastSeen,omitzero"`
 	Added    time.Time `json:"added"`

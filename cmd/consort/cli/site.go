@@ -43,13 +43,15 @@ Operators also see there whether jobs can reach a site's key or policy.`,
 				if s.Slots > 0 {
 					slots = fmt.Sprintf("%d of %d", s.Free, s.Slots)
 				}
-				running := ""
+				running, waiting := "", ""
 				if s.Running != nil {
-					running = strconv.Itoa(*s.Running)
+					running, waiting = strconv.Itoa(*s.Running-s.Waiting), strconv.Itoa(s.Waiting)
 				}
-				rows[i] = []string{s.Name, cmp.Or(s.Status, s.State), s.Batch, slots, running, timeText(s.LastSeen), s.Title}
+				rows[i] = []string{
+					s.Name, cmp.Or(s.Status, s.State), s.Batch, slots, running, waiting, timeText(s.LastSeen), s.Title,
+				}
 			}
-			heading := []string{"NAME", "STATE", "BATCH", "FREE SLOTS", "RUNNING", "LAST SEEN (UTC)", "TITLE"}
+			heading := []string{"NAME", "STATE", "BATCH", "FREE SLOTS", "RUNNING", "WAITING", "LAST SEEN (UTC)", "TITLE"}
 			if err := a.printTable(heading, rows); err != nil {
 				return err
 			}

@@ -44,7 +44,8 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 	for _, site := range all {
 		view := h.siteView(site)
 		if h.Sites.CountsJobs(request.Principal(c)) || site.Owner != "" {
-			view.Running = new(h.Sites.Status(site.Name).OpenAttempts)
+			running, waiting := h.SiteStatus.CountJobs(site.Name)
+			view.Running, view.Waiting = new(running+waiting), waiting
 		}
 		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
 			now := h.Sites.Status(site.Name)
