@@ -3,7 +3,6 @@ package provenance
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/content"
@@ -25,7 +24,7 @@ func (s *Service) Dependents(ctx context.Context, p auth.Principal, ids []string
 	err := s.search(ctx, memory, func(v *state.View) error {
 		t := s.newTraversal(v, p, memory, traversalOptions{direction: Forth, depth: All, withFailed: true, onlyJobs: true})
 		isNamed := map[string]bool{}
-		requests := map[string]bool{}
+		oldest := map[string]int64{} // creation of the oldest job that can be reused, by name@version
 		var starts []node
 		for _, id := range ids {
 			if err := ctx.Err(); err != nil {
@@ -39,7 +38,10 @@ func (s *Service) Dependents(ctx context.Context, p auth.Principal, ids []string
 				return err
 			}
 			isNamed[id] = true
-			requests[string(j.Request)] = true
+			version := j.Definition + "@" + j.DefinitionVersion
+			if since, isKnown := oldest[version]; len(j.Request) > 0 && (!isKnown || j.CreatedUs < since) {
+				oldest[version] = j.CreatedUs
+			}
 
 			isUsed, err := t.hasUsedResults(id)
 			if err != nil {
@@ -50,8 +52,8 @@ func (s *Service) Dependents(ctx context.Context, p auth.Principal, ids []string
 			}
 		}
 
-		for request := range requests {
-			reusers, err := findReusers(v, request, isNamed)
+		for version, since := range oldest {
+			reusers, err := t.findReusers(version, since, isNamed)
 			if err != nil {
 				return err
 			}
@@ -81,28 +83,35 @@ func (t *traversal) hasUsedResults(job string) (bool, error) {
 	return len(byScripts) > 0, err
 }
 
-// findReusers returns the jobs with a request digest that have reused the results of some jobs, directly or not.
-func findReusers(v *state.View, request string, isSource map[string]bool) ([]node, error) {
-	if request == "" {
-		return nil, nil
-	}
-	same, _, err := v.JobsByRequest([]byte(request), nil, maxVisitedJobs)
-	if err != nil {
-		return nil, err
-	}
-
-	var reusers []node
-	isReuser := map[string]bool{}
-	for _, found := range slices.Backward(same) {
-		j, err := v.JobOrDeleted(found.Job)
+// findReusers returns the jobs that have reused the results of some jobs of one name@version. No index has them, so it
+// reads the jobs of that version that were created since the oldest of these, up to a limit.
+func (t *traversal) findReusers(version string, sinceUs int64, isSource map[string]bool) (reusers []node, _ error) {
+	var cursor []byte
+	for read := 0; read < maxVisitedJobs; read += readAtOnce {
+		page, next, err := t.view.SearchJobs(state.ByDefinition, []string{version}, cursor, readAtOnce)
 		if err != nil {
 			return nil, err
 		}
-		if isSource[j.ReusedFrom] || isReuser[j.ReusedFrom] {
-			isReuser[j.Id] = true
-			reusers = append(reusers, node{jobNode, j.Id})
+		for _, found := range page {
+			if found.CreatedUs < sinceUs {
+				return reusers, nil
+			}
+			if isSource[found.Job] {
+				continue
+			}
+			j, err := t.view.JobOrDeleted(found.Job)
+			if err != nil {
+				return nil, err
+			}
+			if isSource[j.ReusedFrom] {
+				reusers = append(reusers, node{jobNode, j.Id})
+			}
+		}
+		if cursor = next; next == nil {
+			return reusers, nil
 		}
 	}
+	t.hasMore = true
 	return reusers, nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"consort/coordinator/coordtest"
-	"consort/shared/userapi"
+	"consort/shared/siteapi"
 )
 
 func TestDeletionNamesLaterResults(t *testing.T) {
@@ -49,10 +49,11 @@ func TestDeletionNamesLaterResults(t *testing.T) {
 	}
 	consort(0, "", "job rm "+first, append(all, first+" is deleted")...) // a script gets no question
 
-	sweep := "sweep submit trial --name later --each text=a,b -p data=consort:" + third + "/answer"
-	consort(0, "", sweep)
-	var later userapi.Sweep
-	w.JSON(coordtest.Alice, "/sweeps/later", &later)
-	consort(0, "", "sweep rm --dry-run later", "would delete the sweep later")
-	w.JSON(coordtest.Alice, "/sweeps/later", &later)
+	consort(0, "", "sweep submit trial --name later --each text=a,b -p data=consort:"+third+"/answer")
+	row := w.Site.TakeLease()
+	row.Commit(siteapi.Facts{}, coordtest.MainOutput("b"))
+	last := coordtest.JobID(w.CreateAs(coordtest.Alice, "trial", "data", "consort:"+row.Job+"/answer", "PHASE", "RUN"))
+	consort(0, "", "job rm --dry-run "+third, "sweep later of trial (2 jobs)", last)
+	consort(0, "", "sweep rm --dry-run later", last, "would delete the sweep later")
+	consort(0, "", "sweep rm later", last, "Deleted the sweep later")
 }
