@@ -47,7 +47,8 @@ func TestBrowser(t *testing.T) {
 
 	listed, unlisted := httptest.NewUnstartedServer(nil), httptest.NewUnstartedServer(nil)
 	origins := fmt.Sprintf("origins = ['http://%s']", listed.Listener.Addr())
-	open, guarded := newDev(t, "", "testdata/browser"), newStandalone(t, "", "", origins, openIDConfig(t, node, folder))
+	const hooks = "webhook_networks = ['127.0.0.0/8']"
+	open, guarded := newDev(t, "", "testdata/browser"), newStandalone(t, "", "", origins, hooks, openIDConfig(t, node, folder))
 	servePortal(t, listed, guarded.url)
 	servePortal(t, unlisted, guarded.url)
 	tokens, err := json.Marshal(map[string]string{"alice": aliceToken, "bob": bobToken, "operator": operatorToken})
@@ -65,7 +66,7 @@ func TestBrowser(t *testing.T) {
 	for _, path := range plays {
 		name := strings.TrimSuffix(filepath.Base(path), ".test.mjs")
 		t.Run(name, func(t *testing.T) {
-			testenv.SoakExcept(t, name, "run", "users", "owner", "links")
+			testenv.SoakExcept(t, name, "run", "users", "owner", "links", "forms")
 			ctx, cancel := context.WithTimeout(t.Context(), browserLimit)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, node, "--test-reporter=spec", path)
