@@ -120,7 +120,7 @@ func (f *forms) refuse(c *fiber.Ctx, refill *page.Refill, err error) error {
 		if isAtField && answer.Status < http.StatusInternalServerError {
 			p.Name = mistake.Field
 		}
-		refill.Messages[p.Name] = append(refill.Messages[p.Name], p.Why)
+		refill.Messages[p.Name] = append(refill.Messages[p.Name], page.ForBrowser(p.Why))
 	}
 	if !f.show(c, refill) {
 		return err

@@ -97,15 +97,17 @@ async function checkEndedLogin(form, values) {
 }
 
 async function checkMistake(form, values, mistake) {
+  const [name] = Object.keys(mistake);
+  const before = await form.field(name).inputValue();
   await form.fill({ ...values, ...mistake });
   const answer = await form.send();
   assert.ok(answer.status() >= 400 && answer.status() < 500, `a mistake got the status ${answer.status()}`);
-  const [name] = Object.keys(mistake);
   if (!name.startsWith("text:")) { // the editor names the file and the line instead
     assert.equal(await form.field(name).first().getAttribute("aria-invalid"), "true", `the mistake is not at ${name}`);
   }
   await form.page.getByRole("alert").first().waitFor();
   await form.check({ ...values, ...mistake }, "after a mistake");
+  await form.fill({ [name]: before });
 }
 
 /** checkStoredFields fails for a field that shows a stored value, but does not tell the server which. */
@@ -149,11 +151,11 @@ async function checkSample(page, sample) {
 
   await form.fill(fill);
   const answer = await form.send();
-  assert.ok(answer.status() < 400, `got the status ${answer.status()}: ${await page.locator("main").innerText()}`);
+  assert.ok(answer.status() < 400, `got the status ${answer.status()}: ${await page.getByRole("alert").allInnerTexts()}`);
   assert.match(new URL(answer.url()).pathname, new RegExp(`^${sample.route.replace(/:\w+/g, "[^/]+")}$`));
   await checkOnce(page, answer, answer.status() === 200 && await answer.text());
 
-  if (meanwhile || sample.makes) await page.goto(path);
+  if (meanwhile || sample.makes) await page.goto("/help").then(() => page.goto(path)); // not the same entry of the history
   if (meanwhile) await form.check({ ...meanwhile, ...fill }, "after two tabs have saved");
   if (sample.makes) assert.equal(await page.getByRole("button", { name: sample.makes }).count(), 1);
   await sample.after?.(page);
@@ -167,7 +169,7 @@ for (const [user, list] of Map.groupBy(samples.filter((sample) => sample.button)
       const own = sample.open ? await sample.open(page) : page;
       await checkSample(own, sample).catch((error) => failures.push(`${sample.route} (${sample.button}): ${error}`));
     }
-    assert.equal(failures.join("\n\n"), "");
+    if (failures.length > 0) throw new Error(failures.join("\n"));
   });
 }
 
@@ -176,9 +178,9 @@ play("a double click makes one link, and a reload shows it again", async (open) 
     const page = await open({ server, user: "alice", expected, javaScriptEnabled });
     await page.goto(await samples.find((sample) => sample.button === "Create a link").path());
     await page.getByRole("button", { name: "Create a link" }).dblclick({ delay: 70 });
-    const link = await page.getByText(/\/open\?key=/).first().textContent();
+    const link = await page.getByLabel("New link").inputValue();
     await page.reload();
-    assert.equal(await page.getByText(/\/open\?key=/).first().textContent(), link);
+    assert.equal(await page.getByLabel("New link").inputValue(), link);
     assert.equal(await page.getByRole("button", { name: /^Stop sharing/ }).count(), 1);
   }
 });
@@ -187,12 +189,13 @@ play("the answer to Run is lost", async (open) => {
   const page = await open({ server, user: "bob", path: "/codes/probe", expected });
   await page.locator("[name=RUNID]:visible").fill("lost answer");
   let created;
-  await page.route("**/codes/probe", async (route) => {
+  await page.route(/\/codes\/probe\??$/, async (route) => {
     created = (await route.fetch({ maxRedirects: 0 })).headers().location;
     await route.abort();
   }, { times: 1 });
+  const failed = page.waitForEvent("framenavigated", (frame) => frame.url().startsWith("chrome-error:"));
   await page.getByRole("button", { name: "Run probe" }).click();
-  await page.waitForEvent("framenavigated", (frame) => frame.url().startsWith("chrome-error:")).catch(() => {});
+  await failed;
   await page.goBack();
   await page.getByText("it is not known whether it was carried out").waitFor();
   await page.getByRole("button", { name: "Run probe" }).click();

@@ -21,19 +21,19 @@ async function call(user, method, path, body) {
   const answer = await fetch(`${server}/api/v1${path}`, { method, headers, body: JSON.stringify(body) });
   const text = await answer.text();
   assert.ok(answer.ok, `${method} ${path}: got the status ${answer.status}: ${text}`);
-  return text && JSON.parse(text);
+  return text.startsWith("{") && JSON.parse(text);
 }
 
 const at = (path) => () => path;
 const draftJob = (fields) => submit("probe", { PHASE: undefined, ...fields }, alice);
-const setWebhook = (user) => call(user, "PUT", "/account/webhook", { url: portal + "/hook" });
+const sharing = async () => (await draftJob()).path + "#share";
+const setWebhook = (user) => call(user, "PUT", "/account/webhook", { url: portal.replace("http:", "https:") + "/hook" });
 
-let completed;
-const completedJob = () => (completed ??= run("probe", { DESTRUCTION: new Date(Date.now() + 36e5).toISOString() }, alice));
+const completedJob = () => run("probe", { DESTRUCTION: new Date(Date.now() + 36e5).toISOString() }, alice);
 
 async function invite(name) {
   await call("operator", "POST", "/users", { name });
-  return (await call("operator", "POST", `/users/${name}/invitation`, {})).url;
+  return (await call("operator", "POST", `/users/${name}/invitation`, {})).link;
 }
 
 async function logInAtProvider(page, name) {
@@ -100,11 +100,11 @@ const ofAlice = [
     path: () => setWebhook("alice").then(() => draftJob({ NOTIFY: "webhook" })).then((job) => job.path),
   },
   {
-    route: "/jobs/:id/share", button: "Create a link", path: async () => (await draftJob()).path, isNew: true,
+    route: "/jobs/:id/share", button: "Create a link", path: sharing, isNew: true,
     fill: { days: "3" }, mistake: { days: "0" }, makes: /^Stop sharing/,
   },
   {
-    route: "/jobs/:id/share", button: "Add user", path: async () => (await draftJob()).path,
+    route: "/jobs/:id/share", button: "Add user", path: sharing,
     fill: { user: "bob" }, mistake: { user: "nobody-here" }, makes: /^Stop sharing/,
   },
   {
@@ -118,7 +118,8 @@ const ofAlice = [
     route: "/sweeps/:name/keep", button: "Keep the files", mistake: { until: "2001-01-01" },
     fill: { until: new Date(Date.now() + 90 * 24 * 3600_000).toISOString().slice(0, 10) }, // the code allows a year
     async path() {
-      await runSweep({ name: "forms", definition: "probe", values: { fail: ["true"] }, each: [{ name: "text", text: "a,b" }] }, alice);
+      const each = [{ name: "text", text: "a,b" }];
+      await runSweep({ name: "forms", definition: "probe", values: { fail: ["true"] }, each, parallel: 1 }, alice);
       return "/sweeps/forms/keep";
     },
   },
@@ -141,8 +142,12 @@ const definition = (version) => `format = 1
 name = "formed"
 version = "${version}"
 title = "Formed"
+files = ["plot.py"]
 run.command = ["true"]
+output = [{ name = "out", main = true, file = "out.txt", content_type = "text/plain" }]
 `;
+
+let draft; // the address of its page
 
 const ofOperator = [
   {
@@ -189,7 +194,7 @@ const ofOperator = [
   },
   {
     route: "/publish", button: "Publish", path: at("/publish?new=formed"), isNew: true,
-    fill: { "text:definition.toml": definition("1").replace("run.", 'files = ["plot.py"]\nrun.') },
+    fill: { "text:definition.toml": definition("1") },
     mistake: { "text:definition.toml": "format = " },
   },
   {
@@ -198,23 +203,21 @@ const ofOperator = [
   },
   {
     route: "/publish/:code/status", button: "Deprecate", path: at("/publish/formed@1"), fill: { reason: "too slow" },
-    mistake: { reason: " " },
+    mistake: { reason: "" },
   },
   {
     route: "/publish/:code/sites", button: /^(Grant|Revoke) access/,
     async path(page) {
       await page.goto("/publish/formed@1");
-      await page.getByLabel("definition.toml", { exact: true }).fill(definition("2").replace("run.", 'files = ["plot.py"]\nrun.'));
+      await page.getByRole("textbox", { name: "definition.toml", exact: true }).fill(definition("2"));
       await page.getByRole("button", { name: "Try as a draft" }).click();
       await page.getByRole("link", { name: "Edit the files" }).click();
       await page.waitForURL("**/publish/formed*");
-      this.draft = page.url();
-      return page.url();
+      return (draft = page.url());
     },
   },
   {
-    route: "/publish/:code/delete", button: "Delete the draft",
-    path: () => ofOperator.find((sample) => sample.draft).draft + "/delete",
+    route: "/publish/:code/delete", button: "Delete the draft", path: () => draft + "/delete",
   },
 ];
 

@@ -61,7 +61,9 @@ func sendError(c *fiber.Ctx, content errorContent) error {
 	if c.Method() == fiber.MethodPost {
 		content.From = formAddress(c)
 	}
-	return errorPages().Send(c, "error", Page{Title: content.Title, Content: content})
+	return errorPages().Send(c, "error", Page{
+		Title: content.Title, Content: content, KeepsOpener: c.Path() == PortalLoginPath,
+	})
 }
 
 // WantsHTML reports whether the answer to a request is shown to a person: browsers ask for HTML when somebody opens an

@@ -37,7 +37,7 @@ export function keepDrafts(): void {
   if (from) {
     const isRefilled = main().hasAttribute("data-refilled");
     isKept = isRefilled || !!main().querySelector("form[enctype]");
-    if (isKept) history.replaceState(null, "", from); // Back must not send the form again
+    if (isKept) history.replaceState(null, "", from + location.hash); // Back must not send the form again
     if (isRefilled) save();
     else if (isKept) keepAnswer();
   } else if (draft?.user === user()) {

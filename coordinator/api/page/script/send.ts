@@ -30,7 +30,8 @@ export function guardForms(): void {
       problem.scrollIntoView({ block: "nearest" });
       return;
     }
-    const isSame = (other: HTMLButtonElement) => other.name === button?.name && other.value === button.value;
+    const isSame = (other: HTMLButtonElement) =>
+      other.type === "submit" && other.name === button?.name && other.value === button.value;
     checked = form;
     form.requestSubmit(button && [...form.querySelectorAll<HTMLButtonElement>("button, [type=submit]")].find(isSame));
     checked = undefined;
@@ -53,9 +54,21 @@ export function guardForms(): void {
     if (event.defaultPrevented || form.getAttribute("method") !== "post") return;
     stamp(form);
     sentAt = performance.now();
-    if (!form.getAttribute("target")) noteSending();
+    if (form.getAttribute("target")) return;
+    noteSending();
+    leaveEntry(form);
   });
   addEventListener("pageshow", () => (sentAt = -doubleClick));
+}
+
+/**
+ * leaveEntry adds an empty query to a form that has the address of its page. Otherwise, if the answer is lost, the
+ * browser's error replaces the page in the history, and Back does not lead to the form.
+ */
+function leaveEntry(form: HTMLFormElement): void {
+  const action = new URL(form.getAttribute("action") ?? "", location.href);
+  if (action.pathname + action.search !== location.pathname + location.search) return;
+  form.setAttribute("action", action.pathname + (action.search ? action.search + "&" : "?") + action.hash);
 }
 
 function stamp(form: HTMLFormElement): void {

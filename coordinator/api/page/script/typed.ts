@@ -44,7 +44,8 @@ export function formKey(form: HTMLFormElement | null): string {
   const hidden = form.querySelectorAll<HTMLInputElement>('[type=hidden]:not([name^="form."], [name^="was."])');
   const values = form.getAttribute("method") === "post" ? [...hidden].map((field) => field.value) : [];
   const button = form.querySelector<HTMLButtonElement>("button[name]");
-  return [form.getAttribute("action"), button?.name, ...values].join(" ");
+  const { pathname } = new URL(form.getAttribute("action") ?? "", location.href);
+  return [pathname, button?.name, ...values].join(" ");
 }
 
 /** keyed returns the fields with keys that stay the same in a newer copy of the page. */
@@ -132,7 +133,7 @@ function remind(field: Field, text: string): void {
     reminder.remove();
     reminders.delete(field);
   };
-  field.addEventListener("change", remove, { once: true });
+  field.addEventListener("input", remove, { once: true }); // on "change", the button would move away from the click
 }
 
 /** note returns a message for a form. */

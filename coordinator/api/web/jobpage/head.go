@@ -76,7 +76,7 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	h.Newer = v.Jobs.NewerVersion(v.user, d.Job)
 	outdated, _ := v.Jobs.Outdated(v.user, d.Job) // the job was just read from the same state
 	for _, note := range append(outdated, v.Jobs.OwnFileNotes(v.user, d.Job, d.attempts)...) {
-		h.Outdated = append(h.Outdated, page.Sentence(note))
+		h.Outdated = append(h.Outdated, page.Sentence(page.ForBrowser(note)))
 	}
 	since := func(status string, us int64) { h.Status, h.Since = status, time.UnixMicro(us) }
 	switch phase := d.phase(); {
@@ -146,11 +146,12 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 		n.Class, n.Title, n.Text = "", "This is a draft", "It waits until you press Run."
 	case uws.Queued:
 		n.Title, n.Text = v.whyItWaits(d)
+		n.Text = page.ForBrowser(n.Text)
 		if !d.AttemptOpen || d.Attempt.GetState() == state.AttemptSubmitted {
 			n.Sites = page.NewSiteAnswers(v.Scheduler, v.Jobs, v.user, d.Job)
 		}
 	case uws.Held:
-		n.Title, n.Text = "Held: "+cmp.Or(d.Reason, "it waits for you"), adviceHeld(d)
+		n.Title, n.Text = "Held: "+cmp.Or(page.ForBrowser(d.Reason), "it waits for you"), adviceHeld(d)
 		if strings.Contains(d.Reason, userapi.ConsentPath) && d.Owner == v.user.Owner() {
 			n.LinkText, n.URL = "Choose which credentials portals may use", v.path("account", "portals")
 		}
