@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/gofiber/fiber/v2"
@@ -67,7 +68,7 @@ func (f *forms) handle(c *fiber.Ctx) error {
 
 func (f *forms) handleOnce(c *fiber.Ctx, stamp page.Stamp, fields []byte) error {
 	// The key is in the log. It tells nothing about a password in the form, because stamp.Once is stored nowhere.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", stamp.Once, c.OriginalURL(), fields))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", stamp.Once, strings.TrimRight(c.OriginalURL(), "?&"), fields))
 	key := "form-" + hex.EncodeToString(sum[:])
 	defer f.answers.lock(key)()
 	if f.answers.repeat(c, key) {

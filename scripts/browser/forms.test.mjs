@@ -126,7 +126,7 @@ async function checkOnce(page, answer, body) {
   const options = { headers, data: sent.postDataBuffer(), maxRedirects: 0 };
   for (const again of await Promise.all([1, 2].map(() => page.context().request.post(sent.url(), options)))) {
     assert.deepEqual([again.status(), again.headers().location], [answer.status(), answer.headers().location]);
-    if (body) assert.equal(await again.text(), body);
+    assert.ok(!body || await again.text() === body, "the repeated form got another page");
   }
 }
 
