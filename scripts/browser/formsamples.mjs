@@ -237,7 +237,7 @@ const ofGuest = [
     async path(page) {
       await page.goto("/account");
       await page.getByRole("link", { name: /^Connect/ }).click();
-      await logInAtProvider(page, "frida-there");
+      await logInAtProvider(page, "frida");
     },
   },
   { route: "/account/disconnect", button: /^Disconnect/, path: at("/account") },
