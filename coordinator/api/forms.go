@@ -58,6 +58,9 @@ func (f *forms) handle(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	if err := request.Meter(c).Take(2 * len(body)); err != nil { // for its copies
+		return err
+	}
 	stamp, fields := page.TakeStamp(c, body)
 	request.PutBack(c, fields)
 	if stamp.Once == "" {
@@ -81,6 +84,9 @@ func (f *forms) handleOnce(c *fiber.Ctx, stamp page.Stamp, fields []byte) error 
 		return f.sendRepeated(c)
 	}
 
+	if page.IsEdit(fields) { // no other form may save between the comparison and the change
+		defer f.answers.lock(c.Path())()
+	}
 	ctx, once := command.WithOnce(request.Context(c), key)
 	c.SetUserContext(ctx)
 	err := c.Next()

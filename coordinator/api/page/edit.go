@@ -1,6 +1,7 @@
 package page
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"html/template"
@@ -23,6 +24,11 @@ func was(name, text string) template.HTML { return template.HTML(hidden(wasPrefi
 type Edit struct {
 	form *request.Form
 	err  error
+}
+
+// IsEdit reports whether the body of a form has such hidden fields.
+func IsEdit(body []byte) bool {
+	return bytes.HasPrefix(body, []byte(wasPrefix)) || bytes.Contains(body, []byte("&"+wasPrefix))
 }
 
 // NewEdit returns the Edit of a form. It takes no fields out of it.
