@@ -2,7 +2,6 @@ package page
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"html/template"
 	"net/http"
@@ -46,11 +45,11 @@ func (e *Edit) Text(name, current string) (value string, changed bool) {
 	if value == shown || value == current {
 		return current, false
 	}
-	if shown != current {
-		e.err = cmp.Or(e.err, AtField(name, &httperror.Error{
+	if shown != current && e.err == nil {
+		e.err = AtField(name, &httperror.Error{
 			Status: http.StatusConflict, Code: "conflict", Message: fmt.Sprintf(
 				"nothing was saved, because this was changed to %q meanwhile; save again to replace it with yours", current),
-		}))
+		})
 	}
 	return value, true
 }

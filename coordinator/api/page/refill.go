@@ -17,7 +17,7 @@ type Refill struct {
 	Values   url.Values          // as they were sent
 	Messages map[string][]string // by the name of their field; "" is for the whole form
 	Once     string              // if set, the form keeps it, so that it counts as the same one
-	Conflict string // the field whose stored value the messages show, so that sending the form again replaces it
+	Conflict string              // the field whose stored value the messages show, so that sending the form again replaces it
 	IsNews   bool                // the messages are no errors
 
 	isDone bool

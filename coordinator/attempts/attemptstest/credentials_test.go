@@ -280,7 +280,7 @@ func TestAccountPage(t *testing.T) {
 	alice := coordtest.NewBrowser(t, w.Node).Login(coordtest.Alice)
 	post := func(status int, pairs ...string) string {
 		t.Helper()
-		page := w.Want(status, alice.Send(coordtest.Form("/account/credentials", pairs...))).Text()
+		page := w.Want(status, alice.SendFrom("/account", "alice", "/account/credentials", pairs...)).Text()
 		if strings.Contains(page, secret) {
 			t.Errorf("the page shows the secret: %s", page)
 		}
@@ -290,7 +290,8 @@ func TestAccountPage(t *testing.T) {
 	coordtest.CheckHas(t, post(400, form...), "at least one site", private, `value="eso"`)
 	coordtest.CheckHas(t, post(200, append(form, "site", "paris", "expires", "2999-01-02")...),
 		"eso is stored", "The administrators of these sites could read", "2999-01-02")
-	coordtest.CheckHas(t, post(400, "do", "change", "name", "eso"), "at least one site")
+	coordtest.CheckHas(t, post(400, append(form, "site", "paris")...), "already have a credential with this name")
+	coordtest.CheckHas(t, post(400, "do", "change", "name", "eso", "was.site", "paris"), "at least one site")
 	coordtest.CheckHas(t, post(200, "do", "change", "name", "eso", "site", "paris", "secret", secret), "eso is stored")
 	if page := post(200, "do", "remove", "name", "eso"); strings.Contains(page, private) {
 		t.Errorf("the removed credential is on the page: %s", page)
