@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # a part of wrapper.sh and jobscript.bash: writes the files started and exit
+# shellcheck shell=sh disable=SC2034,SC2154 # a part of wrapper.sh and jobscript.bash: writes the files started and exit
 
 # The process number is valid only until the next boot of the machine, so the boot's id is stored with it.
 boot=-

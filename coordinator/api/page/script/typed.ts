@@ -31,8 +31,8 @@ export function isChanged(field: Field): boolean {
   if (field instanceof HTMLSelectElement) {
     return field.selectedIndex !== Math.max(0, [...field.options].findIndex((option) => option.defaultSelected));
   }
-  if (isBox(field)) return field.checked !== field.defaultChecked;
   if (field.type === "file") return !!(field as HTMLInputElement).files?.length;
+  if (isBox(field)) return field.checked !== field.defaultChecked;
   return field.value !== field.defaultValue;
 }
 
