@@ -14,9 +14,10 @@ import (
 	"consort/coordinator/api/page"
 )
 
-// An answer is kept for a double click or a reload. It can have a secret that is stored nowhere else.
+// An answer is kept for a double click. It can have a secret that is stored nowhere else. Later, its page could show a
+// state that is no longer true.
 const (
-	formAnswerLife  = 30 * time.Minute
+	formAnswerLife  = 15 * time.Second
 	formAnswerBytes = 8 << 20 // of all
 )
 

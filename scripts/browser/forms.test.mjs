@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { play } from "./browser.mjs";
 import { samples, server } from "./formsamples.mjs";
+import { sunspots } from "./jobs.mjs";
 
 const routes = (await readFile(new URL("post-routes.txt", import.meta.url), "utf8")).trim().split("\n");
 const expected = /status of 4\d\d|request to another host: http:\/\/127\.0\.0\.1:|favicon|ERR_FAILED|ERR_ABORTED/;
@@ -173,16 +174,51 @@ for (const [user, list] of Map.groupBy(samples.filter((sample) => sample.button)
   });
 }
 
-play("a double click makes one link, and a reload shows it again", async (open) => {
+play("a double click makes one link, and a reload makes none", async (open) => {
   for (const javaScriptEnabled of [true, false]) {
     const page = await open({ server, user: "alice", expected, javaScriptEnabled });
     await page.goto(await samples.find((sample) => sample.button === "Create a link").path());
     await page.getByRole("button", { name: "Create a link" }).dblclick({ delay: 70 });
-    const link = await page.getByLabel("New link").inputValue();
+    await page.getByLabel("New link").waitFor();
     await page.reload();
-    assert.equal(await page.getByLabel("New link").inputValue(), link);
     assert.equal(await page.getByRole("button", { name: /^Stop sharing/ }).count(), 1);
+    if (javaScriptEnabled) assert.equal(await page.getByLabel("New link").count(), 0, "a reload shows an old page");
   }
+});
+
+play("work that was not sent returns with its address", async (open) => {
+  const page = await open({ server, user: "bob", path: "/codes/probe", expected });
+  const text = page.locator("[name=text]");
+  await text.pressSequentially("unsent");
+  const cookies = await page.context().cookies();
+  await page.context().clearCookies();
+  await page.reload();
+  await page.context().addCookies(cookies);
+  await page.goto("/codes/probe");
+  assert.equal(await text.inputValue(), "unsent");
+
+  await page.getByLabel("Upload a file").check();
+  await page.getByLabel("File to upload").setInputFiles(sunspots);
+  await page.getByRole("button", { name: "Run probe" }).click();
+  await page.waitForURL("**/jobs/*");
+  await page.goBack();
+  assert.equal(await text.inputValue(), "unsent");
+  await page.waitForFunction(() => // either the browser has kept the file, or the page asks for it
+    document.querySelector("[type=file]").files.length + document.querySelectorAll(".form-note.warn").length === 1);
+  await page.goto("/jobs");
+  await page.goto("/codes/probe");
+  assert.equal(await text.inputValue(), "", "a form that was carried out is still a draft");
+});
+
+play("a mistake in one form keeps the entries of another", async (open) => {
+  const page = await open({ server, user: "alice", expected });
+  await page.goto(await samples.find((sample) => sample.button === "Create a link").path());
+  await page.getByLabel("Days", { exact: true }).fill("3");
+  await page.getByLabel("User", { exact: true }).fill("nobody-here");
+  await page.getByRole("button", { name: "Add user" }).click();
+  await page.locator("[name=user][aria-invalid=true]").waitFor();
+  await page.waitForLoadState();
+  assert.equal(await page.getByLabel("Days", { exact: true }).inputValue(), "3");
 });
 
 play("the answer to Run is lost", async (open) => {
@@ -196,8 +232,9 @@ play("the answer to Run is lost", async (open) => {
   const failed = page.waitForEvent("framenavigated", (frame) => frame.url().startsWith("chrome-error:"));
   await page.getByRole("button", { name: "Run probe" }).click();
   await failed;
-  await page.goBack();
-  await page.getByText("it is not known whether it was carried out").waitFor();
+  await page.goto("/jobs"); // does the server answer?
+  await page.goto("/codes/probe");
+  await page.getByText("It is not known whether this form was carried out").waitFor();
   await page.getByRole("button", { name: "Run probe" }).click();
   await page.waitForURL("**" + created);
 
@@ -213,7 +250,9 @@ play("the editor keeps a file that was renamed, also after a draft was tried", a
   const script = await file("plot.py").inputValue() + "# mine\n";
   await file("plot.py").fill(script);
   await file("definition.toml").fill((await file("definition.toml").inputValue()).replaceAll("plot.py", "draw.py"));
+  await page.getByLabel("Replace plot.py by a file").setInputFiles(sunspots);
   await press("Check");
+  await page.getByText("You have both changed the text of plot.py and chosen a file").waitFor();
   assert.equal(await file("plot.py").inputValue(), script);
 
   await file("draw.py").fill(script);

@@ -80,9 +80,12 @@ func (a *App) listSweeps(ctx context.Context, c *userapi.Client, code string) er
 
 	var rows [][]string
 	for _, s := range all {
+		progress := countsText(s.Counts)
+		if s.Paused {
+			progress = "paused; " + progress
+		}
 		rows = append(rows, []string{
-			s.Name, a.codeText(&s), s.Phase, strconv.Itoa(s.Counts.Rows), countsText(s.Counts),
-			s.Owner, timeText(s.Created),
+			s.Name, a.codeText(&s), s.Phase, strconv.Itoa(s.Counts.Rows), progress, s.Owner, timeText(s.Created),
 		})
 	}
 	return a.printTable([]string{"NAME", "CODE", "PHASE", "ROWS", "PROGRESS", "OWNER", "CREATED (UTC)"}, rows)

@@ -1,141 +1,223 @@
-// Keeps what a user has typed into forms, for Back and a reload. It is stored with the entry of the tab's history, so a
-// page that is opened anew is empty, and the page of another user gets nothing.
+// Keeps what a user has typed into forms, in two places. The tab's storage has the work that was not sent, or got no
+// answer: it returns whenever its address is opened. The entry of the history also has what was sent, for Back. The page
+// of another user gets nothing.
 
-import { type Entries, note, readEntries, writeEntries } from "./typed";
+import { type Entries, formKey, note, readEntries, writeEntries } from "./typed";
 
-/** Draft is the state of an entry of the history. */
 interface Draft {
+  /** Tells the drafts of two entries of the history apart. */
+  id: string;
   user: string;
   entries: Entries;
   /** A page that answered a form, and that its address would not show: the editor after Check. */
   main?: string;
-  /** The keys with which a form was sent from here. */
-  sent?: string[];
+  /** The form that was sent from here, and the keys that make it count once. */
+  sent?: { form: string; keys: string[] };
 }
 
 const savePause = 300; // milliseconds
-
-/** unanswered is the name of an item of the session's storage: the keys of a form to which no page has answered yet. */
-const unanswered = "unanswered form";
+const prefix = "draft ";
 
 const main = (): HTMLElement => document.getElementById("main")!;
-const user = (): string => document.body.dataset.user ?? "";
 const keyFields = (): HTMLInputElement[] => [
   ...document.querySelectorAll<HTMLInputElement>('[name="form.once"], [name="form.key"]'),
 ];
 
-/** The page as the server has sent it, if a draft needs that. */
-let answered: string | undefined;
-let sent: string[] | undefined;
-/** A page with a new link or token stays the answer to its form, so that a reload shows it again. */
-let isKept = true;
+/** newKey returns a text that nobody can guess. */
+export const newKey = (): string => crypto.getRandomValues(new BigUint64Array(2)).join("-");
 
-/** keepDrafts restores the draft of this entry of the history, and stores each change. */
+let draft: Draft = { id: newKey(), user: document.body.dataset.user ?? "", entries: {} };
+/** Where the draft is kept: in the history, also in the storage, or nowhere. */
+let keeping: "history" | "storage" | "nothing" = "history";
+
+/** keepDrafts restores the draft of this page, and stores each change. */
 export function keepDrafts(): void {
   const { from } = document.body.dataset;
-  const draft = history.state as Draft | null;
-  if (from) {
-    const isRefilled = main().hasAttribute("data-refilled");
-    isKept = isRefilled || !!main().querySelector("form[enctype]");
-    if (isKept) history.replaceState(null, "", from + location.hash); // Back must not send the form again
-    if (isRefilled) save();
-    else if (isKept) keepAnswer();
-  } else if (draft?.user === user()) {
-    restore(draft);
+  if (document.getElementById("refusal")) {
+    // An error stays the answer to its form, so that a reload sends the form again.
+    if (from && !document.querySelector("[data-unknown]")) edit(from, (stored) => delete stored.sent);
+    return;
   }
-  renewKeys();
+  const [arrival] = performance.getEntriesByType("navigation") as PerformanceNavigationTiming[];
+  if (from) {
+    history.replaceState(null, "", from + location.hash); // neither Back nor a reload sends the form again
+    takeAnswer(from, arrival?.responseStatus >= 500);
+  } else {
+    const isRedirected = arrival?.redirectCount > 0 && arrival.type !== "back_forward";
+    if (isRedirected && document.referrer) forgetSent(document.referrer);
+    restore();
+  }
 
   let timer = 0;
-  document.addEventListener("input", () => {
-    clearTimeout(timer);
-    timer = setTimeout(save, savePause);
+  document.addEventListener("input", ({ target }) => {
+    if (target instanceof HTMLFormElement) return; // see show
+    if (keeping === "history") keeping = "storage";
+    timer ||= setTimeout(() => {
+      timer = 0;
+      save();
+    }, savePause);
   });
   document.addEventListener("change", save);
-  addEventListener("pageshow", (event) => event.persisted && renewKeys());
+  addEventListener("pagehide", save);
+  addEventListener("pageshow", (event) => event.persisted && chooseKeys());
 }
 
-/** keepAnswer notes that the page is now the answer to a form. */
-export function keepAnswer(): void {
-  const copy = main().cloneNode(true) as HTMLElement;
-  copy.querySelectorAll('[name$=".kept"], [role=alert]').forEach((part) => part.remove());
-  copy.querySelectorAll("[type=password]").forEach((field) => field.removeAttribute("placeholder"));
-  answered = copy.innerHTML;
-  sent = undefined;
+/** takeAnswer notes that this page answers a form. The other forms of the page get their entries back. */
+function takeAnswer(from: string, isUnknown: boolean): void {
+  const form = load(from)?.sent?.form ?? "";
+  forgetSent(from);
+  writeEntries(main(), load(from)?.entries ?? {});
+  if (isUnknown) draft.sent = { form, keys: keyFields().map((field) => field.value) };
+  keeping = "storage";
+  if (main().querySelector("form[enctype]") && !main().hasAttribute("data-refilled")) copyPage();
   save();
 }
 
-function save(): void {
-  if (!isKept) return;
-  const entries = readEntries(main(), (field) => field.form?.getAttribute("method") === "post");
-  const draft: Draft = { user: user(), entries, main: answered, sent };
-  if (Object.keys(entries).length || answered || sent || history.state) history.replaceState(draft, "");
+/** keepAnswer is for a script that has put the answer to a form into the page. */
+export function keepAnswer(): void {
+  delete draft.sent;
+  copyPage();
+  save();
 }
 
-function restore(draft: Draft): void {
-  ({ main: answered, sent } = draft);
-  if (answered) main().innerHTML = answered;
+/** noteSuccess is for a script that has sent a form, before it opens the next page. */
+export function noteSuccess(): void {
+  forgetSent(location.href);
+  keeping = "history";
+}
+
+function copyPage(): void {
+  const copy = main().cloneNode(true) as HTMLElement;
+  copy.querySelectorAll('[name$=".kept"], [role=alert]').forEach((part) => part.remove());
+  copy.querySelectorAll("[type=password]").forEach((field) => field.removeAttribute("placeholder"));
+  draft.main = copy.innerHTML;
+}
+
+/** noteSending is called before a form leaves the browser. */
+export function noteSending(form: HTMLFormElement): void {
+  if (!form.closest("main")) return forgetAll(); // the logout
+  if (form.querySelector("[type=password]") && form.matches(".login, .login *")) return forgetLogin();
+  draft.sent = { form: formKey(form), keys: keyFields().map((field) => field.value) };
+  keeping = "storage";
+  save();
+}
+
+/** forgetLogin drops the draft of a form that logs in, because its answer is a page of another user. */
+function forgetLogin(): void {
+  save();
+  store(location.href, undefined);
+  keeping = "history";
+}
+
+/** forgetSent takes a form that has got its answer out of the stored draft of its page. */
+function forgetSent(address: string): void {
+  edit(address, (stored) => {
+    if (!stored.sent) return;
+    const start = stored.sent.form + "\n";
+    stored.entries = Object.fromEntries(Object.entries(stored.entries).filter(([key]) => !key.startsWith(start)));
+    delete stored.sent;
+    delete stored.main;
+    stored.id = newKey(); // the history keeps its own
+  });
+}
+
+function save(): void {
+  if (keeping === "nothing") return;
+  draft.entries = readEntries(main(), (field) => field.form?.getAttribute("method") === "post");
+  if (!isEmpty(draft) || history.state) history.replaceState(draft, "");
+  if (keeping === "storage") store(location.href, draft);
+}
+
+function restore(): void {
+  const own = history.state?.user === draft.user ? (history.state as Draft) : undefined;
+  const stored = load(location.href);
+  const found = stored && (!own || own.id === stored.id) ? stored : own;
+  if (!found) return;
+  draft = found;
+  if (found === stored) keeping = "storage";
+  if (draft.main) main().innerHTML = draft.main;
   const fields = writeEntries(main(), draft.entries);
   for (const field of fields) {
     for (let part = field.closest("details"); part; part = part.parentElement!.closest("details")) part.open = true;
   }
-  for (const form of new Set(fields.map((field) => field.form!))) {
-    const discard = document.createElement("button");
-    discard.type = "button";
-    discard.className = "plain";
-    discard.textContent = "Discard it";
-    discard.onclick = () => {
-      isKept = false;
-      history.replaceState(null, "");
-      document.querySelectorAll("form").forEach((each) => each.reset());
-      location.reload();
-    };
-    const notice = note("notice", "This form has what you entered before. ");
-    notice.append(discard);
-    form.prepend(notice);
-    addEventListener("load", () => form.dispatchEvent(new Event("input"))); // for the scripts that follow the fields
-  }
+  const copied = draft.main ? main().querySelectorAll<HTMLFormElement>("form[enctype]") : [];
+  new Set([...fields.map((field) => field.form!), ...copied]).forEach(show);
+  chooseKeys();
 }
 
-/** noteSending is called before the browser leaves the page with a form. */
-export function noteSending(): void {
-  sent = keyFields().map((field) => field.value);
-  save();
-  store(sent.join());
+/** show tells the user that a form has a draft. */
+function show(form: HTMLFormElement): void {
+  const discard = Object.assign(document.createElement("button"), { type: "button", className: "plain" });
+  discard.textContent = "Discard it";
+  discard.onclick = () => {
+    keeping = "nothing";
+    store(location.href, undefined);
+    history.replaceState(null, "");
+    document.querySelectorAll("form").forEach((each) => each.reset());
+    location.reload();
+  };
+  const notice = note("notice", "This form has what you entered before. ");
+  notice.append(discard);
+  form.prepend(notice);
+  addEventListener("load", () => form.dispatchEvent(new Event("input"))); // for the scripts that follow the fields
 }
 
 /**
- * renewKeys makes the forms new ones after Back. But if no answer has arrived, they keep their keys: then a form that is
+ * chooseKeys makes the forms new ones after Back. But if no answer has arrived, they keep their keys: then a form that is
  * sent again is carried out only if it was not before.
  */
-function renewKeys(): void {
-  if (document.querySelector("[data-unknown]")) return;
+function chooseKeys(): void {
+  const keys = draft.sent?.keys;
   const fields = keyFields();
-  if (sent?.length && sent.join() === load()) {
-    const keys = sent;
+  main().querySelector(".unanswered")?.remove();
+  if (keys?.length && keys.join() === load(location.href)?.sent?.keys.join()) {
     fields.forEach((field, i) => (field.value = keys[i] ?? field.value));
-    const text = "No answer to this form has arrived, so it is not known whether it was carried out. " +
+    const text = "It is not known whether this form was carried out, because no answer has said so. " +
       "Send it again without changes: it is carried out at most once.";
-    main().prepend(note("notice waiting", text));
+    main().prepend(note("notice waiting unanswered", text));
     return;
   }
-  store("");
-  if (sent || answered && !document.body.dataset.from) {
-    const key = crypto.getRandomValues(new BigUint64Array(2)).join("-");
-    fields.forEach((field) => (field.value = key));
-  }
+  if (draft.sent && load(location.href)?.id !== draft.id) keeping = "history";
+  delete draft.sent;
+  const key = newKey();
+  fields.forEach((field) => (field.value = key));
 }
 
-function load(): string | null {
+const isEmpty = ({ entries, main, sent }: Draft): boolean => !Object.keys(entries).length && !main && !sent;
+
+function itemName(address: string): string {
+  const { pathname, search } = new URL(address, location.href);
+  return `${prefix}${draft.user} ${pathname}${search}`;
+}
+
+function edit(address: string, change: (stored: Draft) => unknown): void {
+  const stored = load(address);
+  if (!stored) return;
+  change(stored);
+  store(address, stored);
+}
+
+function load(address: string): Draft | undefined {
   try {
-    return sessionStorage.getItem(unanswered);
+    return JSON.parse(sessionStorage.getItem(itemName(address)) ?? "null") ?? undefined;
   } catch {
-    return null; // the browser forbids storage
+    return undefined; // the browser forbids storage
   }
 }
 
-function store(keys: string): void {
+function store(address: string, stored: Draft | undefined): void {
   try {
-    sessionStorage.setItem(unanswered, keys);
+    sessionStorage.removeItem(itemName(address));
+    if (stored && !isEmpty(stored)) sessionStorage.setItem(itemName(address), JSON.stringify(stored));
+  } catch {
+    // The browser forbids storage, or has no room. The history still has the draft.
+  }
+}
+
+function forgetAll(): void {
+  keeping = "nothing";
+  try {
+    Object.keys(sessionStorage).filter((name) => name.startsWith(prefix)).forEach((name) => sessionStorage.removeItem(name));
   } catch {
     // The browser forbids storage.
   }

@@ -1,7 +1,7 @@
 // Before a form with typed work is sent, the page makes sure that the server answers and that the login still holds.
 // Otherwise the page stays as it is, with its files and passwords.
 
-import { noteSending } from "./drafts";
+import { newKey, noteSending } from "./drafts";
 import { fieldsOf, formKey, isChanged, note } from "./typed";
 
 /** Milliseconds: for the server's answer, and in which another click counts as a part of a double click. */
@@ -55,7 +55,7 @@ export function guardForms(): void {
     stamp(form);
     sentAt = performance.now();
     if (form.getAttribute("target")) return;
-    noteSending();
+    noteSending(form);
     leaveEntry(form);
   });
   addEventListener("pageshow", () => (sentAt = -doubleClick));
@@ -74,8 +74,7 @@ function leaveEntry(form: HTMLFormElement): void {
 function stamp(form: HTMLFormElement): void {
   if (form.hasAttribute("enctype") || form.querySelector(stampFields) || !form.closest("main")) return;
   const { from, user = "" } = document.body.dataset;
-  const once = crypto.getRandomValues(new BigUint64Array(2)).join("-");
-  const values = { once, page: from ?? location.pathname + location.search, login: user };
+  const values = { once: newKey(), page: from ?? location.pathname + location.search, login: user };
   for (const [name, value] of Object.entries(values)) {
     form.append(Object.assign(document.createElement("input"), { type: "hidden", name: "form." + name, value }));
   }

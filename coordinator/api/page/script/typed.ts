@@ -134,6 +134,8 @@ function remind(field: Field, text: string): void {
     reminders.delete(field);
   };
   field.addEventListener("input", remove, { once: true }); // on "change", the button would move away from the click
+  // The browser puts a file back after the page has loaded.
+  addEventListener("pageshow", () => setTimeout(() => field.value && remove()), { once: true });
 }
 
 /** note returns a message for a form. */

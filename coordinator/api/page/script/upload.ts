@@ -1,6 +1,6 @@
 // Uploads with progress. Without this script, the browser sends the form itself.
 
-import { keepAnswer, noteSending } from "./drafts";
+import { keepAnswer, noteSending, noteSuccess } from "./drafts";
 import { needsPieces, resumableFrom, sendResumably, withUploads } from "./resume";
 import { size } from "./size";
 import { duration } from "./times";
@@ -43,7 +43,7 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
   };
   request.upload.onload = () => {
     isSent = true;
-    noteSending();
+    noteSending(form);
   };
   request.onerror = () => {
     if (isSent) status.fail("The connection failed. " + unknown);
@@ -58,6 +58,7 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
       keepAnswer();
       ready();
     } else if (request.status < 400) {
+      noteSuccess();
       location.assign(request.responseURL);
     } else {
       const message = page.getElementById("refusal")?.textContent ?? `The server answered with status ${request.status}.`;

@@ -2,7 +2,9 @@ package authorpage
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -37,10 +39,11 @@ type work struct {
 
 	spool            *definition.Spool
 	meter            *meter.Meter
-	do               string   // the button
-	kept             []string // paths of files of base
-	shown, discarded []string // paths of the files that the editor had, and of those that the author has given up
-	mistakes         []string // in single parts, which do not cost the others
+	do               string            // the button
+	kept             []string          // paths of files of base
+	shown, discarded []string          // paths of the files that the editor had, and of those that the author has given up
+	hashes           map[string]string // by path, of the texts that the editor has shown
+	mistakes         []string          // in single parts, which do not cost the others
 	parts            int
 }
 
@@ -97,6 +100,8 @@ func (w *work) add(p request.Part) (err error) {
 		w.base, err = shortValue(p)
 	case kind == "do":
 		w.do, err = shortValue(p)
+	case kind == "was":
+		w.hashes[path], err = shortValue(p)
 	case kind == "discard":
 		w.discarded = append(w.discarded, path)
 	case kind == "text", kind == "new":
@@ -105,6 +110,9 @@ func (w *work) add(p request.Part) (err error) {
 	case kind == "keep":
 		w.kept, w.shown = append(w.kept, path), append(w.shown, path)
 	case p.FileName == "": // no file was chosen
+	case kind == "file" && w.hashes[path] != "" && w.files[path].Size > 0 && w.files[path].SHA256 != w.hashes[path]:
+		w.mistakes = append(w.mistakes, "You have both changed the text of "+path+" and chosen a file for it. The "+
+			"text is kept. To replace it, choose the file again.")
 	case kind == "file":
 		return w.addFile(path, p, definition.SizeLimit(path))
 	case kind == "folder":
@@ -193,6 +201,9 @@ type editedFile struct {
 	IsUnlisted            bool
 }
 
+// Hash returns the SHA-256 of the text.
+func (f editedFile) Hash() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(f.Text))) }
+
 func newEditor(c *fiber.Ctx, w *work) (e *editor, err error) {
 	e, shown := &editor{Action: page.Path(c, "publish"), Base: w.base, Warnings: w.report}, 0
 	unlisted := w.unlisted()
@@ -225,7 +236,10 @@ func (h *Handlers) postEditor(c *fiber.Ctx) error {
 		return err
 	}
 	defer spool.Close()
-	w := &work{files: map[string]definition.File{}, spool: spool, meter: meter.From(request.Context(c))}
+	w := &work{
+		files: map[string]definition.File{}, hashes: map[string]string{}, spool: spool,
+		meter: meter.From(request.Context(c)),
+	}
 	if err := request.EachPart(c, w.addOrNote); err != nil {
 		return err
 	}

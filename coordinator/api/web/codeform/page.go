@@ -42,6 +42,7 @@ type formPage struct {
 	Settings     []field
 	SettingsOpen bool
 	Button       string
+	IsClosed     bool   // Closed is more than a warning
 	Closed       string // the code takes no new jobs: why
 	IsPublic     bool   // everybody can read and change the job, and the user could avoid it by a login
 	Expect       expectation
@@ -113,7 +114,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		Button: "Run " + f.Jobs.ShownName(f.code.Name, f.code.Version),
 		Expect: f.expectation(a), Programs: f.programs(a),
 		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),
-		Closed: cmp.Or(f.published.Closed, f.published.Record.Notice()),
+		Closed: cmp.Or(f.published.Closed, f.published.Record.Notice()), IsClosed: f.published.Closed != "",
 	}
 	for _, b := range f.Usage.InForce(f.user) {
 		if b.NeedsWarning() {

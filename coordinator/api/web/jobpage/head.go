@@ -118,7 +118,8 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 
 func (v *jobView) canRepeat(d *jobData) bool {
 	if !d.Definition.IsPrivate() {
-		return true
+		current, err := v.Definitions.Find(v.user, d.Definition.Name)
+		return err != nil || current.Closed == "" // a draft has no current version
 	}
 	version, err := v.Jobs.Version(d.Job)
 	return err == nil && page.WhyNotAgain(v.user, version) == ""

@@ -68,7 +68,7 @@ func (v *jobView) runnableCodes(d *jobData) []*definition.Definition {
 	published, _ := v.Definitions.List(v.user) // after an error, the results are still worth showing
 	for _, p := range published {
 		code := p.Definition
-		if !code.IsPrivate() && v.Guard.Allow(v.user, auth.CreateJob, auth.Definition(code.Name)) == nil {
+		if !code.IsPrivate() && p.Closed == "" && v.Guard.Allow(v.user, auth.CreateJob, auth.Definition(code.Name)) == nil {
 			d.runnable = append(d.runnable, code)
 		}
 	}

@@ -74,6 +74,10 @@ func TestResultInAnotherCode(t *testing.T) {
 	chosen := find(t, form, `value="consort:`+id+`/answer" selected>([^<]+)<`)
 	w.WantWords(chosen, "text blue", " UTC", id[:11])
 	w.WantWords(find(t, form, `value="consort:`+coordtest.JobID(other)+`/answer">([^<]+)<`), "text red")
+
+	coordtest.NewBrowser(t, w.Node).Login(coordtest.Operator).Submit("/admin/codes/trial", "do", "close")
+	checkLacks(t, w.alice.Open(200, page), "/codes/trial?")
+	checkLacks(t, w.alice.Open(200, "/codes/trial"), `value="RUN"`)
 }
 
 func TestReaderStaysWithTheirLog(t *testing.T) {
