@@ -233,14 +233,23 @@ const ofGuest = [
     mistake: { password: "a wrong password" },
   },
   {
-    route: "/login/openid/callback", button: "This is me: connect",
+    route: "/account/disconnect", button: /^Disconnect/,
     async path(page) {
       await page.goto("/account");
       await page.getByRole("link", { name: /^Connect/ }).click();
       await logInAtProvider(page, "frida");
+      return "/account";
     },
   },
-  { route: "/account/disconnect", button: /^Disconnect/, path: at("/account") },
+  {
+    route: "/login/openid/callback", button: "This is me: connect",
+    async path(page) {
+      await page.context().clearCookies();
+      await page.goto(await invite("gerda"));
+      await page.getByRole("link", { name: "Log in with the observatory" }).click();
+      await logInAtProvider(page, "gerda");
+    },
+  },
 ];
 
 export const samples = [

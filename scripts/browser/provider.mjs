@@ -9,7 +9,8 @@ import { Provider } from "oidc-provider";
 
 const people = {
   ada: { name: "Ada Lovelace", email: "ada@example.org", email_verified: true },
-  frida: {}, // connects this login to her account
+  frida: {}, // she and gerda connect these logins to their accounts
+  gerda: {},
   bob: { preferred_username: "bob" }, // there is another bob at the coordinator
   mallory: { email: "alice@example.org", email_verified: false },
   late: { wrong: (claims) => ({ ...claims, exp: claims.iat - 60 }) },

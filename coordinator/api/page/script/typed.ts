@@ -45,7 +45,7 @@ export function formKey(form: HTMLFormElement | null): string {
   const values = form.getAttribute("method") === "post" ? [...hidden].map((field) => field.value) : [];
   const button = form.querySelector<HTMLButtonElement>("button[name]");
   const { pathname } = new URL(form.getAttribute("action") ?? "", location.href);
-  return [pathname, button?.name, ...values].join(" ");
+  return [pathname, fieldsOf(form)[0]?.name, button?.name, ...values].join(" ");
 }
 
 /** keyed returns the fields with keys that stay the same in a newer copy of the page. */
