@@ -29,6 +29,7 @@ type Repetition struct {
 	userapi.SubmitSweep
 	// Uncorrected names the values that retries have changed in some rows, in a way that a submit cannot express.
 	Uncorrected []string
+	Secrets     []string // the names of those that the sweep has
 }
 
 // Repeat is only for the owner of the sweep, because it has the keys in the URLs and gives access to the files.
@@ -39,6 +40,9 @@ func (s *Service) Repeat(p auth.Principal, sheet *Sheet) (r Repetition, isAllowe
 	}
 
 	r = sheet.repeat()
+	for _, secret := range sheet.plan.Secrets {
+		r.Secrets = append(r.Secrets, secret.Name)
+	}
 	r.Parallel, r.MaxFailures = new(int(record.Parallel)), new(int(record.MaxFailures))
 	r.Settings, r.Reuse = sheet.correctedSettings(), sheet.plan.Reuse
 	if until := state.Time(record.GetDestructionUs()); until.After(s.cfg.WallClock()) {
@@ -61,7 +65,7 @@ func (s *Sheet) repeat() (r Repetition) {
 		}
 	}
 	if s.plan.Split != nil {
-		return Repetition{s.repeatSplit(r.Values), ofRows}
+		return Repetition{SubmitSweep: s.repeatSplit(r.Values), Uncorrected: ofRows}
 	}
 
 	var own []string // the columns that do not come from other sweeps

@@ -182,7 +182,10 @@ func TestDrafts(t *testing.T) {
 		w.Want(404, w.GetAs(coordtest.Bob, path))
 	}
 	w.Want(404, w.GetAs(coordtest.Bob, "/api/v1/definitions/mine"+file))
-	w.Want(404, w.upload(coordtest.Bob, "/publish", "base", "mine@draft", "keep:bin/run.sh", ""))
+	editor := w.Want(422, w.upload(coordtest.Bob, "/publish", "base", "mine@draft", "keep:bin/run.sh", "")).Text()
+	if strings.Contains(editor, "run.sh") || strings.Contains(editor, "mine") {
+		t.Errorf("the editor shows bob a part of alice's draft: %s", editor)
+	}
 }
 
 func TestDeprecateAndWithdraw(t *testing.T) {

@@ -189,6 +189,33 @@ func TestRunASweepAgainAfterRetries(t *testing.T) {
 	}
 }
 
+// TestFormsRunTheVersionThatTheyShow has a new version with another default.
+func TestFormsRunTheVersionThatTheyShow(t *testing.T) {
+	t.Parallel()
+	w := newStoppedWorld(t)
+	opened := w.form("/codes/spectrum")
+	next := strings.NewReplacer(`version = "1"`, `version = "2"`, "default = 0", "default = 7").Replace(spectrum)
+	bundle, err := definition.Load(fstest.MapFS{"definition.toml": {Data: []byte(next)}}, ".")
+	if err == nil {
+		_, err = w.API().Publish(t.Context(), bundle, false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	coordtest.CheckHas(t, w.Want(409, opened.send()).Text(), "the form of version 2", `name="angle" value="0"`)
+	coordtest.CheckHas(t, w.alice.Open(200, "/sweeps/scan/retry"), "0 in version 1", "7 in version 2")
+
+	own := w.alice.Open(200, w.link("Run again"))
+	coordtest.CheckHas(t, own, `name="angle" value="0"`, "Unchanged rows: 3.")
+	newer := w.form(find(t, own, `href="([^"]*)">Use 2`))
+	coordtest.CheckHas(t, w.Want(422, newer.send()).Text(), "the form is for version 2", `name="form.replace"`)
+	w.Want(303, newer.send("form.replace", "on", "form.count", "4"))
+	if got := w.sweep().DefinitionVersion; got != "2" {
+		t.Errorf("after Replace, the sweep has version %s, want 2", got)
+	}
+}
+
 func TestRetryWithAnotherVersion(t *testing.T) {
 	t.Parallel()
 	w := newStoppedWorld(t)

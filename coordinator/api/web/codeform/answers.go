@@ -29,6 +29,7 @@ import (
 //	NAME.keep            files that the form has already: a reference, or an encrypted upload
 //	NAME.file            the name of a file that the user has chosen but not sent yet
 //	form.key, form.from  idempotency key, and the job that is run again
+//	form.digest          of the version that the form has shown
 //	form.do              the button, if it is not Run: search, count, try, enter for the Enter key, or one of edit.go
 //	form.retracted       is set if the user allows retracted inputs
 //	form.user            who opened the form; empty for anonymous
@@ -195,6 +196,16 @@ func (f *codeForm) repetition(given []string) userapi.Repetition {
 	}.Request()
 }
 
+// secretsToRepeat asks for the secrets of an earlier job or sweep.
+func secretsToRepeat(names []string) (problems []definition.Problem) {
+	for _, name := range names {
+		problems = append(problems, definition.Problem{
+			Name: name, Why: "was given last time, but a secret is not copied; enter it again",
+		})
+	}
+	return problems
+}
+
 // addEarlierValues fills in the request that repeats the earlier job, unless the form has other values. The form lists
 // the files of an input one by one, so that the user can leave some out.
 func (f *codeForm) addEarlierValues(form *request.Form) (problems []definition.Problem) {
@@ -202,7 +213,9 @@ func (f *codeForm) addEarlierValues(form *request.Form) (problems []definition.P
 		return nil
 	}
 	inputs := map[string]bool{}
-	for _, field := range f.repetition(slices.Collect(maps.Keys(form.Values))).Fields {
+	again := f.repetition(slices.Collect(maps.Keys(form.Values)))
+	problems = secretsToRepeat(again.Secrets)
+	for _, field := range again.Fields {
 		in := f.code.Input(field.Name)
 		if in != nil && !in.IsText(in.ParseReference(field.Value)) && f.earlier.Definition.Input(field.Name) != nil {
 			inputs[field.Name] = true

@@ -155,6 +155,7 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 	}
 	key := last(form.TakeAll("form.key"))
 	users := form.TakeAll("form.user")
+	digest := last(form.TakeAll("form.digest"))
 	if last(form.Values["form.do"]) == tryExample {
 		form.TakeAll("form.do")
 		f.addExamples(form)
@@ -162,6 +163,9 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 	a := f.read(form)
 	if len(users) > 0 && users[0] != f.user.Owner() {
 		return f.sendForeign(c, a, key, users[0])
+	}
+	if digest != "" && digest != f.published.Record.Digest {
+		return f.sendNewVersion(c, a, key)
 	}
 	if f.isSweep(a) {
 		return f.postSweep(c, a, key)
@@ -190,6 +194,17 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 		return err
 	}
 	return page.SeeOther(c, f.root+request.EscapePath("jobs", made.ID))
+}
+
+// sendNewVersion shows the form of a version that has replaced the one that the user has filled in. It starts nothing.
+func (f *codeForm) sendNewVersion(c *fiber.Ctx, a *answers, key string) error {
+	if f.isSweep(a) {
+		a.tally = f.count(a, f.newSubmit(a))
+	}
+	why := "nothing has started, because the code has changed since you opened the form. This is now the form of version " +
+		f.code.Version + ", with your values; check them, and send it again"
+	c.Status(http.StatusConflict)
+	return f.send(c, a, slices.Concat([]definition.Problem{{Why: why}}, a.problems, f.check(a, false)), key)
 }
 
 // sendForeign shows the form again if somebody else opened it. Otherwise the job of a user whose login has ended would be

@@ -51,6 +51,7 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	if e.Pair {
 		form.Add("form.pair", "on")
 	}
+	e.problems = secretsToRepeat(repetition.Secrets)
 	e.addOptions(id)
 	e.addSettings()
 	for _, name := range repetition.Uncorrected {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ type formPage struct {
 	CodesURL, Action              string
 	EditURL                       string // of a draft, for its authors
 	Preview                       string // address that answers with the parts that depend on the values
+	Digest                        string // of the version that the form shows
 	Key, User                     string
 	HasExample                    bool
 	HasRetracted, AllowsRetracted bool
@@ -109,8 +111,8 @@ type field struct {
 func (f *codeForm) page(a *answers, problems []definition.Problem, results map[string]*resultList) *formPage {
 	p := &formPage{
 		Title: f.code.Title, Description: f.code.Description, CodesURL: f.root + "/", Root: f.root,
-		EditURL: f.editURL(),
-		Action:  f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
+		EditURL: f.editURL(), Digest: f.published.Record.Digest,
+		Action: f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
 		Button: "Run " + f.Jobs.ShownName(f.code.Name, f.code.Version),
 		Expect: f.expectation(a), Programs: f.programs(a),
 		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),
@@ -139,6 +141,9 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 	p.FolderInput, p.HasExample = folderInput(f.code), f.code.HasExample() || !f.code.IsPrivate() && besidesExample(f.code) == ""
 	if newer := f.Definitions.Newer(f.user, f.code.Name, f.code.Version); newer != "" {
 		p.Newer = &link{f.path("codes", f.code.Name+"@"+newer), newer}
+		if sweep, _, isAgain := strings.Cut(a.options.Limits, "/"); isAgain {
+			p.Newer.URL += "?from=" + url.QueryEscape(sweep)
+		}
 	}
 	p.BesidesExample, p.IsSent = besidesExample(f.code), f.store != nil
 	changes := f.changes(a)
@@ -413,7 +418,7 @@ func (f *codeForm) changes(a *answers) map[string]string {
 		}
 		before, was := f.earlier.Values.Get(p.Name)
 		now, is := current.Get(p.Name)
-		if !is && a.values[p.Name] != nil { // the value is wrong, so it is another one
+		if !is && nonEmpty(a.values[p.Name]) != nil { // the value is wrong, so it is another one
 			now, is = a.values[p.Name], true
 		}
 		switch {

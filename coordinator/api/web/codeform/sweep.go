@@ -126,12 +126,9 @@ type submit struct {
 
 func (f *codeForm) newSubmit(a *answers) *submit {
 	s := &submit{notes: slices.Clone(a.table.notes), SubmitSweep: userapi.SubmitSweep{
-		Name: a.name, Definition: f.ref, Replace: a.replace, Values: maps.Clone(a.request.Parameters),
+		Name: a.name, Definition: f.published.Record.Ref(), Replace: a.replace, Values: maps.Clone(a.request.Parameters),
 		Settings: map[string][]string{}, Files: map[string]userapi.SweepFile{}, AllowRetracted: a.request.AllowsRetracted,
 	}}
-	if s.Replace { // else the sweep keeps its version
-		s.Definition = f.published.Record.Ref()
-	}
 	s.Pair, s.Reuse, s.choice = a.options.Pair, a.options.Reuse, a.table.choice
 	f.addLimits(s, a.options)
 	if rows := a.table.rows; rows != nil {
@@ -264,8 +261,6 @@ type tally struct {
 	TriedURL string // of the sweep, if the first row has just started
 	Differs  bool   // the sweep with this name has other values
 
-	KeepsVersion bool // which is not that of the form
-
 	Columns []string
 	First   [][]string // rows
 	More    string
@@ -279,6 +274,12 @@ func (f *codeForm) count(a *answers, s *submit) *tally {
 	if a.table.unsent {
 		t.Details = "Counting the rows uploads the table to the server, but starts no jobs."
 		return t
+	}
+	if version := f.otherVersion(s.Name); version != "" && !s.Replace {
+		t.Differs = true
+		t.problems = append(t.problems, definition.Problem{Name: nameField, Why: fmt.Sprintf(
+			"this sweep has version %s of the code, and the form is for version %s. Choose another name, or tick "+
+				"“Replace” to run all rows with version %[2]s", version, f.code.Version)})
 	}
 	var change *userapi.SweepChange
 	if len(t.problems) == 0 {
@@ -296,14 +297,19 @@ func (f *codeForm) count(a *answers, s *submit) *tally {
 		return t
 	}
 	t.describe(change, append(s.notes, change.Notes...))
-	if change.Version != f.code.Version {
-		t.Headline, t.Differs = t.Headline+" of version "+change.Version, true
-		t.KeepsVersion = true
-	}
 	if !change.RowsFollow {
 		t.Estimate = f.estimate(a, t.Jobs)
 	}
 	return t
+}
+
+// otherVersion returns the version of the sweep with a name if that is not the version of the form, and otherwise "".
+func (f *codeForm) otherVersion(name string) string {
+	earlier, err := f.Sweeps.Head(f.ctx, f.user, name)
+	if err != nil || earlier.Definition != f.code.Name || earlier.DefinitionVersion == f.published.Record.Version {
+		return ""
+	}
+	return earlier.DefinitionVersion
 }
 
 // estimate returns the core time of some jobs from that of earlier ones, or "" if there were none, or if rows

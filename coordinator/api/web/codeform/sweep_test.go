@@ -120,6 +120,25 @@ func TestTableOfRows(t *testing.T) {
 	coordtest.CheckHas(t, b.Open(200, form+"?from="+s.ID), "row,image,count\nquiet,night-1.fits,1\n", "Unchanged rows: 3.")
 }
 
+func TestNewTableReplacesTheKeptOne(t *testing.T) {
+	b := newBrowser(t, coordtest.New(t)).Login(coordtest.Alice)
+	fields := []string{"form.name", "texts", "form.rows", "table", "form.do", "count"}
+	page := b.sendForm("/codes/probe", []upload{{"form.upload", "old.csv", "text\na\nb\n"}}, fields...).Text()
+	corrected := []upload{{"form.upload", "new.csv", "text\nc\nd\ne\n"}}
+	page = b.sendForm("/codes/probe", corrected, append(fields, keptFiles(page)...)...).Text()
+	coordtest.CheckHas(t, page, "Run 3 jobs", "Use new.csv")
+}
+
+func TestRunAgainAsksForSecrets(t *testing.T) {
+	b := newBrowser(t, coordtest.New(t, withEverything)).Login(coordtest.Alice)
+	fields := []string{"password", "hidden", "tables.url", "https://example.org/t.vot", "count", "1"}
+	job := b.created(b.sendForm(form, nights[:1], fields...))
+	sweep := b.started(b.sendForm(form, nights, append(fields, "form.name", "s", "form.count", "2")...), "s", 2)
+	for _, id := range []string{job.ID, sweep.ID} {
+		coordtest.CheckHas(t, b.Open(200, form+"?from="+id), "a secret is not copied")
+	}
+}
+
 func TestSearchOfResults(t *testing.T) {
 	b := newBrowser(t, coordtest.New(t, withEverything)).Login(coordtest.Alice)
 	start := func(label string) string {

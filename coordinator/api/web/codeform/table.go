@@ -56,8 +56,9 @@ func (f *codeForm) readTable(a *answers, form *request.Form) {
 	}
 
 	var source io.Reader = strings.NewReader(t.Text)
-	if i := slices.IndexFunc(answer.kept, func(k keptFile) bool { return k.upload != nil }); i >= 0 {
-		kept := answer.kept[i]
+	uploads := slices.DeleteFunc(answer.kept, func(k keptFile) bool { return k.upload == nil })
+	if len(uploads) > 0 {
+		kept := uploads[len(uploads)-1] // a file that was just chosen comes after the one that the form had
 		file, err := f.Files.Open(kept.upload.Content.SHA256)
 		if err != nil {
 			a.problems = append(a.problems, definition.Problem{Name: tableField, Why: "cannot be read; choose it again"})

@@ -3,6 +3,7 @@ package sweeppage
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -52,7 +53,7 @@ func (v *sweepView) head(view *userapi.Sweep, offer retryOffer) head {
 		return h
 	}
 	if h.CodeURL != "" && v.may(auth.UseKeys) && !ids.IsScript(r.Definition) { // a page cannot sign other rows
-		h.AgainURL = h.CodeURL + "?from=" + r.Id
+		h.AgainURL = v.againURL(offer, h.CodeURL)
 	}
 	switch {
 	case len(offer.versions) == 0:
@@ -202,4 +203,15 @@ func (v *sweepView) neighbours(sweeps []*state.Sweep) (all []neighbour) {
 		all = append(all, neighbour{page.SweepPath(v.root, v.user.Owner(), s), s.Name, page.SweepProgress(s)})
 	}
 	return all
+}
+
+// againURL leads to the form of the sweep's own version if that can run, because another one has other defaults.
+func (v *sweepView) againURL(offer retryOffer, codeURL string) string {
+	r := v.Record
+	current, err := v.Definitions.Find(v.user, r.Definition)
+	isCurrent := err == nil && current.Record.Version == r.DefinitionVersion
+	if !isCurrent && !ids.IsDraft(r.DefinitionVersion) && offer.find(r.DefinitionVersion) != nil {
+		codeURL += "@" + url.PathEscape(r.DefinitionVersion)
+	}
+	return codeURL + "?from=" + r.Id
 }

@@ -91,9 +91,15 @@ func (r *retrying) parameterFields() (all []retryField) {
 				continue
 			}
 			isAdded[p.Name] = true
-			f := r.field(p.Name, strings.Join(p.Default, ", "))
+			usual, defaults := r.defaults(func(v *definition.Definition) (string, bool) {
+				if other := v.Parameter(p.Name); other != nil {
+					return strings.Join(other.Default, ", "), true
+				}
+				return "", false
+			})
+			f := r.field(p.Name, usual)
 			f.Title, f.Unit = page.FieldLabel(d, p.Name), p.Unit
-			f.About = strings.TrimSpace(r.aboutVersions(p.Name) + " " + p.Description)
+			f.About = strings.TrimSpace(r.aboutVersions(p.Name)+" "+p.Description) + defaults
 			f.HasLines = p.Multiplicity.Many() || strings.Contains(f.Value, "\n")
 			if p.Multiplicity.Many() {
 				f.About += "\n\nOne value on each line."
@@ -102,6 +108,25 @@ func (r *retrying) parameterFields() (all []retryField) {
 		}
 	}
 	return all
+}
+
+// defaults returns what an empty field means. If that depends on the version that the user chooses, about has a paragraph
+// with the default of each. of returns the default of a version, and whether that version has the field.
+func (r *retrying) defaults(of func(*definition.Definition) (string, bool)) (usual, about string) {
+	var texts, each []string
+	for _, version := range r.versions {
+		if text, has := of(version.Definition); has {
+			texts = append(texts, text)
+			each = append(each, cmp.Or(text, "none")+" in version "+version.Version)
+		}
+	}
+	if text, has := of(r.Definition); has && r.find(r.Definition.Version) == nil {
+		texts = append(texts, text)
+	}
+	if len(slices.Compact(texts)) > 1 {
+		return "the version's default", "\n\nThe default is " + strings.Join(each, "; ") + "."
+	}
+	return strings.Join(texts[:min(len(texts), 1)], ""), ""
 }
 
 // aboutVersions says which other versions need a parameter, or have it although the sweep's version has not.
@@ -129,9 +154,12 @@ func (r *retrying) resourceFields(chosen *sweeps.RetryVersion) (all []retryField
 		return nil
 	}
 	for _, kind := range definition.ResourceKinds {
-		usual, _, _ := kind.Limits(chosen.Limits)
+		usual, defaults := r.defaults(func(v *definition.Definition) (string, bool) {
+			usual, _, _ := kind.Limits(v.Limits)
+			return usual, true
+		})
 		f := r.field(kind.Field(), usual)
-		f.Title, f.About = kind.Title, kind.Allowed(chosen.Limits)
+		f.Title, f.About = kind.Title, kind.Allowed(chosen.Limits)+defaults
 		canChange := slices.ContainsFunc(r.versions, func(v sweeps.RetryVersion) bool { return !kind.IsFixed(v.Limits) })
 		if (canChange || f.Value != "") && (len(r.failed) > 0 || !r.isVaried(f.Name)) {
 			all = append(all, f)
@@ -149,8 +177,11 @@ func (r *retrying) settingFields(chosen *sweeps.RetryVersion) (all []retryField)
 		f.Title, f.About = s.Title, s.About
 		switch s.Field {
 		case setting.RunLimitField:
-			f.About += " At most " + chosen.Duration.Max.Text()
-			f.Empty = cmp.Or(f.Empty, chosen.Duration.Default.String())
+			usual, defaults := r.defaults(func(v *definition.Definition) (string, bool) {
+				return v.Duration.Default.String(), true
+			})
+			f.About += " At most " + chosen.Duration.Max.Text() + defaults
+			f.Empty = cmp.Or(f.Empty, usual)
 		case setting.MoreMemoryField:
 			f.Choices = []choice{
 				{"", cmp.Or(f.Empty, "default"), f.Value == ""},
