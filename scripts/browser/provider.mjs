@@ -10,7 +10,7 @@ import { Provider } from "oidc-provider";
 const people = {
   ada: { name: "Ada Lovelace", email: "ada@example.org", email_verified: true },
   frida: {}, // she and gerda connect these logins to their accounts
-  gerda: {},
+  gerda: { wrong: (claims) => ({ ...claims, auth_time: undefined }) }, // so she must confirm it
   bob: { preferred_username: "bob" }, // there is another bob at the coordinator
   mallory: { email: "alice@example.org", email_verified: false },
   late: { wrong: (claims) => ({ ...claims, exp: claims.iat - 60 }) },
