@@ -106,9 +106,7 @@ func TestEndedSession(t *testing.T) {
 	ended := *alice
 	alice.Submit("/logout")
 	for _, path := range []string{"/codes/trial", "/rest/trial"} {
-		if next := ended.Submit(path, "text", "secret"); !strings.Contains(next, "/login") {
-			t.Errorf("%s leads to %s", path, next)
-		}
+		coordtest.CheckHas(t, w.Want(403, ended.Send(coordtest.Form(path, "text", "secret"))).Text(), "Log in in a new tab")
 	}
 	ended.Open(200, "/")
 	coordtest.CheckHas(t, ended.Open(200, "/login"), "Your login has expired or was revoked")

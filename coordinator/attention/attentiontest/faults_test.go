@@ -278,7 +278,7 @@ func TestAlertsByWebhook(t *testing.T) {
 		}
 		setAlerts(coordtest.Alice, "webhook", http.StatusForbidden)
 		setAlerts(coordtest.Operator, "webhook", http.StatusNoContent)
-		coordtest.NewBrowser(t, n).Login(coordtest.Bob).Submit("/admin/alerts", "alerts", "webhook")
+		coordtest.NewBrowser(t, n).Login(coordtest.Bob).Submit("/admin/alerts", "alerts", "webhook", "was.alerts", "none")
 		coordtest.CheckHas(t, get(n, coordtest.Bob, "/admin").Text(), `value="webhook" checked`)
 
 		for range 15 { // a problem that comes and goes
