@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"html/template"
-	"net/http"
 	"slices"
 	"strings"
 
-	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 )
 
@@ -46,10 +44,8 @@ func (e *Edit) Text(name, current string) (value string, changed bool) {
 		return current, false
 	}
 	if shown != current && e.err == nil {
-		e.err = AtField(name, &httperror.Error{
-			Status: http.StatusConflict, Code: "conflict", Message: fmt.Sprintf(
-				"nothing was saved, because this was changed to %q meanwhile; save again to replace it with yours", current),
-		})
+		e.err = AtField(name, Conflict(fmt.Sprintf(
+			"nothing was saved, because this was changed to %q meanwhile; save again to replace it with yours", current)))
 	}
 	return value, true
 }

@@ -3,13 +3,11 @@ package authorpage
 import (
 	"archive/zip"
 	"io"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
@@ -226,8 +224,7 @@ func (h *Handlers) postStatus(c *fiber.Ctx) error {
 	reason, _ := edit.Text("reason", found.Record.StatusReason)
 	field := func(name string) string { return strings.Join(form.TakeAll(name), " ") }
 	if shown, now := field("was.status"), found.Record.StatusWord(); shown != "" && shown != now {
-		return &httperror.Error{Status: http.StatusConflict, Code: "conflict", Message: "nothing was changed, because " +
-			"the status of this version has changed meanwhile; it is now: " + now}
+		return page.Conflict("nothing was changed, because the status of this version has changed meanwhile; it is now: " + now)
 	}
 	if err := edit.Err(); err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -33,10 +32,6 @@ type retryForm struct {
 	problems []definition.Problem
 }
 
-func conflict(message string) error {
-	return &httperror.Error{Status: http.StatusConflict, Code: "conflict", Message: message}
-}
-
 // retry gives new jobs to failed rows, with the values that the user has changed.
 func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
 	if err := v.Guard.Allow(v.user, auth.ChangeJob, auth.Sweep(v.Record)); err != nil {
@@ -47,7 +42,7 @@ func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
 		return err
 	}
 	if offer.whyNot != "" {
-		return conflict(offer.whyNot)
+		return page.Conflict(offer.whyNot)
 	}
 	where := form.Values[whereField]
 	r, err := v.newRetrying(offer, where)
@@ -67,7 +62,7 @@ func (v *sweepView) retry(ctx context.Context, form *request.Form) error {
 		return f.explain(err)
 	}
 	if change.Again == 0 && f.changesValues() {
-		return conflict("no row got the new values, because sites have already received the waiting rows; pause " +
+		return page.Conflict("no row got the new values, because sites have already received the waiting rows; pause " +
 			"the sweep first")
 	}
 	return nil
@@ -77,12 +72,12 @@ func (f *retryForm) changesValues() bool { return len(f.ask.Values)+len(f.ask.Se
 
 func (f *retryForm) read() error {
 	if len(f.failed) == 0 && f.ask.Where != nil {
-		return conflict(noFailedRows)
+		return page.Conflict(noFailedRows)
 	}
 	f.ask.Version, _ = f.changed(retryField{Name: versionField, Value: f.Definition.Version})
 	version := cmp.Or(f.ask.Version, f.Definition.Version)
 	if f.version = f.find(version); f.version == nil {
-		return page.AtField(versionField, conflict(fmt.Sprintf("version %.40s cannot run these rows; choose another", version)))
+		return page.AtField(versionField, page.Conflict(fmt.Sprintf("version %.40s cannot run these rows; choose another", version)))
 	}
 
 	f.readValues()
@@ -100,9 +95,9 @@ func (f *retryForm) read() error {
 
 	switch isOnlyWaiting := len(f.failed) == 0 && f.ask.Version == ""; {
 	case isOnlyWaiting && f.changesValues() && !*f.ask.ChangesWaiting:
-		return page.AtField(waitingField, conflict("no row has failed, so the changes can only apply to waiting rows"))
+		return page.AtField(waitingField, page.Conflict("no row has failed, so the changes can only apply to waiting rows"))
 	case isOnlyWaiting && !f.changesValues() && f.ask.SweepLimits == (userapi.SweepLimits{}):
-		return conflict("no row has failed, and no value is changed")
+		return page.Conflict("no row has failed, and no value is changed")
 	}
 	return nil
 }
