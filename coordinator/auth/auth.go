@@ -59,6 +59,10 @@ type Principal struct {
 	AtFormerAddress bool
 	// Publishes means that the caller will pass the answer on, so it lacks the private files even of the caller's own job.
 	Publishes bool
+	// IgnoresPublic leaves out the rights that everybody has to public jobs.
+	IgnoresPublic bool
+	// Rehearsal counts as a public result, so that its owner can see what the public would.
+	Rehearsal *Rehearsal
 }
 
 // Command returns the command with which p changes something.

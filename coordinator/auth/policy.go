@@ -57,6 +57,8 @@ const (
 
 	FindOwn // Cluster: have the own jobs, sweeps and uploads in lists
 	FindJob // Job: learn of it without its id, from a list, a search, a hash or another job. ReadJob takes the id as known
+
+	PublishJob // Job: make it public. Only its owner may; ShareJob is enough to withdraw it
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
@@ -71,7 +73,7 @@ var scopes = map[string][]Action{
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
 		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
-		UseKeys, SendResults, ListDefinitions, FindOwn, FindJob,
+		UseKeys, SendResults, ListDefinitions, FindOwn, FindJob, PublishJob,
 	},
 }
 
@@ -84,6 +86,7 @@ type Object struct {
 	gone    bool           // a deleted job
 	public  bool           // an imported job that everybody may read at its former addresses
 	sharing *state.Sharing // of a job; may be nil
+	job     *state.Job     // for the public results that it is part of; nil for a sweep
 }
 
 type objectKind int
@@ -103,7 +106,7 @@ var Cluster Object
 func Job(j *state.Job) Object {
 	return Object{
 		kind: jobObject, name: j.Owner, code: j.Definition, site: j.Site, gone: j.Deleted, sharing: j.Sharing,
-		public: j.IsAsImported() && j.Former.Public && !j.Deleted,
+		public: j.IsAsImported() && j.Former.Public && !j.Deleted, job: j,
 	}
 }
 
@@ -115,6 +118,7 @@ func Sweep(s *state.Sweep) Object {
 // Unshared returns a job or sweep as if its owner had given nobody access to it.
 func (o Object) Unshared() Object {
 	o.sharing, o.public = nil, false
+	o.job = nil
 	return o
 }
 
@@ -145,6 +149,9 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	isRead := a == ReadJob || a == FindJob && o.name != ""
 	isPublic := isRead && o.public && p.AtFormerAddress && (!p.Anonymous || g.cfg.Anonymous)
 	if p.Unrestricted || isPublic || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
+		return nil
+	}
+	if (a == ReadJob || a == FindJob) && len(g.PublicResults(p, o.job)) > 0 {
 		return nil
 	}
 	if p.Anonymous {
@@ -234,7 +241,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return a == CreateJob || a == ReadDefinition
 	}
 	user := g.userOf(p)
-	if user.has(state.RoleOperator) && a != UseKeys {
+	if user.has(state.RoleOperator) && a != UseKeys && a != PublishJob {
 		return true
 	}
 	auditor := user.has(state.RoleAuditor)
@@ -266,6 +273,8 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return !auditor && allowed && !o.gone && o.name == p.Owner()
 	case ShareJob: // all anonymous users together own the anonymous jobs, so none of them may decide this
 		return !auditor && user != nil && !o.gone && o.name == user.Name
+	case PublishJob:
+		return g.hasRight(p, ShareJob, o) && o.name == p.Name && p.Portal == "" && g.mayPublish(user)
 	case CreateJob:
 		return !auditor && allowed && g.isListed(p, user, o)
 	case UseSite: // jobs that are queued still start if their owner cannot create new ones

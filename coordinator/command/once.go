@@ -34,6 +34,11 @@ func WithOnce(ctx context.Context, key string) (context.Context, *Once) {
 	return context.WithValue(ctx, onceKey{}, o), o
 }
 
+// WithoutOnce returns a context for commands that only prepare the request's change, and are safe to repeat.
+func WithoutOnce(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onceKey{}, (*Once)(nil))
+}
+
 // Outcome returns what has happened so far.
 func (o *Once) Outcome() Outcome {
 	o.mu.Lock()

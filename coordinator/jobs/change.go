@@ -137,6 +137,9 @@ func (s *Service) DeleteMany(ctx context.Context, p auth.Principal, ids []string
 			if err != nil {
 				return fmt.Errorf("job %s: %w", id, err)
 			}
+			for _, r := range s.cfg.Accounts.PublicResults(j.HistoryOf) { // the state would stop only at this job
+				return fmt.Errorf("%w: %s", command.ErrIllegalPhase, r.WhyKept("job "+id))
+			}
 			allowed = append(allowed, id)
 		}
 		return nil

@@ -189,6 +189,9 @@ func (s *Service) openFolder(ctx context.Context, j *Job, in *command.Input) (*F
 
 // FolderOf returns the list of an input that is a folder or a collection. The meter of ctx counts it.
 func (s *Service) FolderOf(ctx context.Context, j *Job, in *command.Input) (filelist.List, error) {
+	if !j.MayOpen(in) {
+		return nil, errInputNotPublic
+	}
 	f, err := s.openFile(j, in.FileName, in.Sha256, in.Folder.ListSize, "")
 	if err != nil {
 		return nil, err

@@ -109,9 +109,12 @@ func (s *Service) OpenFormerFile(ctx context.Context, p auth.Principal, formerID
 		return nil, err
 	}
 	err = s.view(ctx, func(v *state.View) error {
-		private, err := s.PrivateFor(v, p, j)
+		private, err := s.withheldFrom(v, p, j)
 		if f.Source == command.Input_JOB && private.IsIn(f.FromResult) {
 			return state.ErrNotFound
+		}
+		if f.Source != command.Input_JOB && !s.openingFor(p, j).has(InputName(f)) {
+			return errInputNotPublic
 		}
 		return err
 	})

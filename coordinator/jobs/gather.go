@@ -180,7 +180,7 @@ func (s *Service) readRow(
 	switch out := j.Output(name); {
 	case err != nil:
 		return nil, "deleted", ignoreNotFound(err)
-	case s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j.Job)) != nil:
+	case s.cfg.Guard.Allow(p.WithoutPublic(), auth.ReadJob, auth.Job(j.Job)) != nil:
 		return nil, "not shared with you", nil
 	case uws.Phase(j.Phase) == uws.Archived:
 		return nil, "expired", nil

@@ -228,6 +228,10 @@ func (s *Service) copyInput(
 		return nil, hidden(
 			invalidInput(declared.Name, "this input file of job %s was produced by a job that you may not read", j.Id))
 	}
+	if !j.MayOpen(old) {
+		return nil, hidden(invalidInput(declared.Name, "the input %s of job %s is not public; give a file of your own",
+			old.Name, j.Id))
+	}
 	if old.Stayed && j.noTransfers {
 		return nil, invalidInput(declared.Name, "%v", errNoTransfers)
 	}
@@ -269,6 +273,9 @@ func (s *Service) resultInput(
 ) ([]*command.Input, error) {
 	if err := checkCollected(declared, j.Definition, "job "+j.Id); err != nil {
 		return nil, err
+	}
+	if j.opening != nil && j.Output(result) == nil {
+		return nil, hidden(invalidInput(declared.Name, "job %s has no public result %q", j.Id, result))
 	}
 	if err := j.checkShared(declared, result, member); err != nil {
 		return nil, err

@@ -98,7 +98,7 @@ func (l *Listing) add(o *command.Output, f *command.File) {
 // Listing returns the members of a collection. Clients fetch them in many requests, so the manifest is read once and
 // kept: it does not change after the commit.
 func (s *Service) Listing(ctx context.Context, j *Job, o *command.Output) (*Listing, error) {
-	key := collection{j.Id, o.Id, o.Sha256, j.ResultsEpoch, uws.Phase(j.Phase) == uws.Archived, j.Private != nil}
+	key := collection{j.Id, o.Id, o.Sha256, j.ResultsEpoch, uws.Phase(j.Phase) == uws.Archived, j.Private}
 	if l := s.members.get(key); l != nil {
 		return l, nil
 	}
@@ -146,7 +146,7 @@ type collection struct {
 	sha256      string // changes when an import repairs the job
 	epoch       uint64
 	archived    bool
-	isShared    bool // without the private files
+	without     *Private // readers of the same files share it; see privateCache
 }
 
 // memberCache has the files of the collections that were used last.

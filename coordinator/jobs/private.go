@@ -20,9 +20,10 @@ import (
 // This file decides what a share or a link does not give: the private files of a job. They are its hidden outputs, and
 // the outputs and logs in which the site has found a secret, or whose search has failed or is still to come.
 
-// ErrPrivateLog is the reason why a reader cannot open a log.
-var ErrPrivateLog = fmt.Errorf("%w: this log can contain a secret of the job, so it is not shared with you",
-	command.ErrNotFound)
+// ErrPrivateLog is returned if a reader cannot open a log.
+var ErrPrivateLog = fmt.Errorf("%w: this log is not shared with you", command.ErrNotFound)
+
+var errSecretLog = fmt.Errorf("%w, because it can contain a secret of the job", ErrPrivateLog)
 
 // privateMessage replaces the message of an attempt with a private log, because the message quotes that log.
 const privateMessage = "the details can contain a secret of the job, so they are not shared with you"
@@ -40,6 +41,7 @@ type Private struct {
 	definition   *definition.Definition
 	isUnsearched bool
 	copies       map[string]bool // see receivedSecrets
+	opening      *opening
 
 	names []string               // sorted; RESULT, or RESULT/PATH in a collection
 	rest  map[string]*sharedPart // by the id of each result that has private files
@@ -52,15 +54,16 @@ type sharedPart struct {
 	sha256             string
 }
 
-// PrivateFor returns the outputs that p, who may read the job, does not get.
+// PrivateFor returns the outputs that p, who may read the job, may not even know. See also withheldFrom.
 func (s *Service) PrivateFor(v *state.View, p auth.Principal, j *state.Job) (*Private, error) {
 	if j.ResultsEpoch == 0 || s.ReadsPrivate(p, auth.Job(j)) {
 		return nil, nil
 	}
-	return s.privateOf(v, j)
+	return s.privateOf(v, j, nil)
 }
 
-func (s *Service) privateOf(v *state.View, j *state.Job) (*Private, error) {
+// privateOf returns the private outputs of a job, together with those that an opening lacks.
+func (s *Service) privateOf(v *state.View, j *state.Job, public *opening) (*Private, error) {
 	results, err := v.Results(j.Id)
 	if err != nil {
 		return nil, ignoreNotFound(err)
@@ -69,18 +72,21 @@ func (s *Service) privateOf(v *state.View, j *state.Job) (*Private, error) {
 	for _, o := range results.Outputs {
 		key += o.Sha256 // changes when an import repairs the job
 	}
+	if public != nil {
+		key += fmt.Sprintf(" %t %q", public.allResults, public.names)
+	}
 	if private, isKnown := s.private.get(key); isKnown {
 		return private, nil
 	}
 
-	private, err := s.readPrivate(v, j, results)
+	private, err := s.readPrivate(v, j, results, public)
 	if err == nil {
 		s.private.put(key, private)
 	}
 	return private, err
 }
 
-func (s *Service) readPrivate(v *state.View, j *state.Job, results *state.Results) (*Private, error) {
+func (s *Service) readPrivate(v *state.View, j *state.Job, results *state.Results, public *opening) (*Private, error) {
 	d, err := s.cfg.Definitions.OfJob(j.Definition, j.DefinitionVersion)
 	if err != nil {
 		return nil, err
@@ -96,7 +102,7 @@ func (s *Service) readPrivate(v *state.View, j *state.Job, results *state.Result
 		return nil, err
 	}
 
-	private := &Private{definition: d, isUnsearched: hasFailed(search), copies: copies, bytes: 80 * len(copies)}
+	private := &Private{definition: d, isUnsearched: hasFailed(search), copies: copies, opening: public, bytes: 80 * len(copies)}
 	marked, err := private.find(v, j, results)
 	if err == nil && marked < search.GetMarked() && !private.isUnsearched { // an upgrade has lost marks
 		private = &Private{definition: d, isUnsearched: true}
@@ -171,7 +177,11 @@ func (part *sharedPart) add(f *command.File) {
 
 // Has reports whether a line of the job's manifest is private.
 func (p *Private) Has(f *command.File) bool {
-	return p != nil && (p.isUnsearched || f.Secret != "" || p.copies[f.Sha256] || isHiddenOutput(p.definition, f.Path))
+	if p == nil {
+		return false
+	}
+	mayHaveSecret := p.isUnsearched || f.Secret != "" || p.copies[f.Sha256]
+	return mayHaveSecret || isHiddenOutput(p.definition, f.Path) || !p.opening.hasOutput(f)
 }
 
 func isHiddenOutput(d *definition.Definition, stored string) bool {
@@ -225,19 +235,24 @@ func (s *Service) hidePrivate(v *state.View, p auth.Principal, j *Job) (err erro
 		return nil
 	}
 	j.isShared = true
-	j.lacksLogs = hasPrivateLog(j.Attempt) || hasPrivateLog(j.ResultsPart)
+	j.opening = s.openingFor(p, j.Job)
+	j.lacksLogs = j.lacksLogOf(j.Attempt) || j.lacksLogOf(j.ResultsPart)
 	j.Attempt = j.SharedAttempt(j.Attempt)
 	j.ResultsPart = j.SharedAttempt(j.ResultsPart)
 	if j.Results == nil {
 		return nil
 	}
 
-	if j.Private, err = s.privateOf(v, j.Job); err != nil {
+	if j.Private, err = s.privateOf(v, j.Job, j.opening); err != nil {
 		return err
 	}
 	j.lacksMain = len(j.Results.Outputs) > 0 && j.Private.isAll(j.Results.Outputs[0].Id)
-	j.Results = j.Private.Shared(j.Results)
-	return nil
+	all := j.Results
+	j.Results = j.Private.Shared(all)
+	if j.opening == nil {
+		return nil
+	}
+	return s.describe(v, j, all)
 }
 
 // MayReadResult is MayReadSource for one RESULT or RESULT/PATH of the source.
@@ -256,8 +271,16 @@ func (s *Service) MayReadResult(v *state.View, p auth.Principal, j *state.Job, s
 	return err == nil && !private.IsIn(result), err
 }
 
-// mayReadGathered reports whether p may read all results that are in a folder or table which j has gathered.
+// mayReadGathered reports whether p may know all results that are in a folder or table which j has gathered. For that,
+// p must be a reader of the sweep, or its rows must be public.
 func (s *Service) mayReadGathered(v *state.View, p auth.Principal, j *state.Job, in *command.Input) (bool, error) {
+	sweep, err := v.Sweep(in.Gathering.Sweep)
+	if err != nil {
+		return false, ignoreNotFound(err)
+	}
+	readsSweep := s.mayReadSweep(p, sweep)
+	hasPublicRows := false
+
 	spec, err := v.Spec(j.Id)
 	if err != nil {
 		return false, err
@@ -271,11 +294,15 @@ func (s *Service) mayReadGathered(v *state.View, p auth.Principal, j *state.Job,
 		if err != nil { // nobody knows any more what was private
 			return false, ignoreNotFound(err)
 		}
+		hasPublicRows = len(s.cfg.Guard.PublicResults(p, maker)) > 0
+		if !hasPublicRows && !readsSweep {
+			return false, nil
+		}
 		if private, err := s.PrivateFor(v, p, maker); err != nil || private.IsIn(r.FromResult) {
 			return false, err
 		}
 	}
-	return err == nil, err
+	return err == nil && (readsSweep || hasPublicRows), err
 }
 
 // checkShared refuses a result with private files as an input: without them, the new job would silently lack files.
@@ -290,28 +317,51 @@ func (j *Job) checkShared(declared *definition.Input, result, member string) err
 		"file or directory with consort:%[2]s/%[1]s/<path>", result, j.Id)
 }
 
-// IsPrivateLog reports whether a stored log of an attempt is private.
-func IsPrivateLog(a *state.Attempt, l *command.LogFile) bool {
+// HidesLog reports whether p, who may read a job, does not get a stored log of an attempt.
+func (s *Service) HidesLog(p auth.Principal, j *state.Job, a *state.Attempt, l *command.LogFile) bool {
+	reader := &Job{Job: j, isShared: !s.ReadsPrivate(p, auth.Job(j)), opening: s.openingFor(p, j)}
+	return reader.hidesLog(a, l)
+}
+
+func (j *Job) hidesLog(a *state.Attempt, l *command.LogFile) bool {
+	return j.isShared && (isPrivateLog(a, l) || !j.opening.hasLog(j.Job, a, l.Name))
+}
+
+func (j *Job) lacksLogOf(a *state.Attempt) bool {
+	return slices.ContainsFunc(a.GetFacts().GetLogs(), func(l *command.LogFile) bool { return j.hidesLog(a, l) })
+}
+
+// isPrivateLog reports whether a stored log of an attempt can contain a secret.
+func isPrivateLog(a *state.Attempt, l *command.LogFile) bool {
 	search := a.GetFacts().GetSecrets()
 	isMarked := func(f *command.File) bool { return f.Sha256 == l.Sha256 }
 	return l.Size > 0 && hasFailed(search) || slices.ContainsFunc(search.GetLogs(), isMarked)
 }
 
 func hasPrivateLog(a *state.Attempt) bool {
-	return slices.ContainsFunc(a.GetFacts().GetLogs(), func(l *command.LogFile) bool { return IsPrivateLog(a, l) })
+	return slices.ContainsFunc(a.GetFacts().GetLogs(), func(l *command.LogFile) bool { return isPrivateLog(a, l) })
 }
 
 // SharedAttempt returns an attempt of the job as its reader may know it.
 func (j *Job) SharedAttempt(a *state.Attempt) *state.Attempt {
-	if !j.isShared || !hasPrivateLog(a) {
+	if a == nil || j.opening == nil && !j.lacksLogOf(a) {
 		return a
 	}
 	shared := proto.CloneOf(a)
-	shared.Facts.Logs = slices.DeleteFunc(shared.Facts.Logs, func(l *command.LogFile) bool { return IsPrivateLog(a, l) })
+	if shared.Facts != nil {
+		shared.Facts.Logs = slices.DeleteFunc(shared.Facts.Logs, func(l *command.LogFile) bool { return j.hidesLog(a, l) })
+	}
 	if shared.Message != "" {
-		shared.Message = privateMessage
+		shared.Message = hiddenMessage(j.opening)
 	}
 	return shared
+}
+
+func hiddenMessage(public *opening) string {
+	if public != nil {
+		return notPublicMessage
+	}
+	return privateMessage
 }
 
 // LacksFiles reports whether the reader lacks some of the job's outputs, or of its newest logs.
@@ -319,7 +369,7 @@ func (j *Job) LacksFiles() bool { return j.Private != nil || j.lacksLogs }
 
 // HasPrivate reports whether the reader lacks outputs or logs of the attempt that has made the results.
 func (j *Job) HasPrivate(v *state.View) (bool, error) {
-	if !j.isShared || j.Private != nil {
+	if !j.isShared || j.Private != nil || j.opening != nil {
 		return j.isShared, nil
 	}
 	made, err := v.Attempt(j.Id, j.ResultsEpoch)
@@ -331,17 +381,20 @@ func (s *Service) checkLog(v *state.View, p auth.Principal, j *state.Job, a *sta
 	if a == nil || s.ReadsPrivate(p, auth.Job(j)) {
 		return nil
 	}
+	if !s.openingFor(p, j).hasLog(j, a, name) {
+		return errLogNotPublic
+	}
 	logs := a.GetFacts().GetLogs()
 	if i := slices.IndexFunc(logs, func(l *command.LogFile) bool { return l.Name == name }); i >= 0 {
-		if IsPrivateLog(a, logs[i]) {
-			return ErrPrivateLog
+		if isPrivateLog(a, logs[i]) {
+			return errSecretLog
 		}
 		return nil
 	}
 
 	spec, err := v.Spec(j.Id)
 	if err == nil && hasSecrets(spec) && !j.RanElsewhere() { // a live log is not searched
-		return ErrPrivateLog
+		return errSecretLog
 	}
 	return err
 }
@@ -352,14 +405,20 @@ func hasSecrets(spec *state.Spec) bool {
 
 // hideMessage replaces the reason of a reader's own copy of a job, if it can quote a private log.
 func (s *Service) hideMessage(v *state.View, p auth.Principal, j *state.Job) {
-	if j.Epoch == 0 || j.Reason == "" && j.Failure == nil || s.ReadsPrivate(p, auth.Job(j)) || !quotesPrivateLog(v, j) {
+	if j.Reason == "" && j.Failure == nil || s.ReadsPrivate(p, auth.Job(j)) {
 		return
 	}
+	public := s.openingFor(p, j)
+	hasFailedInPublic := public != nil && j.Failure != nil
+	if !hasFailedInPublic && (j.Epoch == 0 || !quotesPrivateLog(v, j)) {
+		return
+	}
+
 	if j.Reason != "" {
-		j.Reason = privateMessage
+		j.Reason = hiddenMessage(public)
 	}
 	if j.Failure != nil {
-		j.Failure.Message = privateMessage
+		j.Failure.Message = hiddenMessage(public)
 	}
 }
 
@@ -371,8 +430,9 @@ func quotesPrivateLog(v *state.View, j *state.Job) bool {
 	})
 }
 
-// HidesRunningFiles reports whether the reader gets no files of the job while it runs, because none is searched yet.
-func (j *Job) HidesRunningFiles() bool { return j.isShared && hasSecrets(j.Spec) }
+// HidesRunningFiles reports whether the reader gets no files of the job while it runs, because none is searched yet,
+// or none is public.
+func (j *Job) HidesRunningFiles() bool { return j.isShared && hasSecrets(j.Spec) || j.opening != nil }
 
 // HidesRunningFile reports whether the reader does not get a file that the running job has written.
 func (j *Job) HidesRunningFile(path string) bool {
@@ -383,6 +443,9 @@ func (j *Job) HidesRunningFile(path string) bool {
 func (s *Service) hidesProgressText(p auth.Principal, j *state.Job) bool {
 	if s.ReadsPrivate(p, auth.Job(j)) {
 		return false
+	}
+	if s.cfg.Guard.IsOnlyPublic(p, j) {
+		return true
 	}
 	var spec *state.Spec
 	err := s.cfg.State.View(func(v *state.View) (err error) {
@@ -405,7 +468,7 @@ func (w *Veil) SharedRow(id string, results *state.Results, reason string) (*sta
 		if reason != "" && quotesPrivateLog(v, j) {
 			reason = privateMessage
 		}
-		private, err := w.service.privateOf(v, j)
+		private, err := w.service.privateOf(v, j, nil)
 		if results = private.Shared(results); private != nil && len(results.Values) == 0 && j.Failure == nil {
 			reason = privateNote // instead of the notes on the values
 		}

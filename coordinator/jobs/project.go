@@ -103,7 +103,7 @@ func (s *Service) StoreSources(
 
 	var sources *projectfiles.Sources
 	var retracted []RetractedFile
-	mayRead := func(j *state.Job) bool { return s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) == nil }
+	mayRead := func(j *state.Job) bool { return s.cfg.Guard.Allow(p.WithoutPublic(), auth.ReadJob, auth.Job(j)) == nil }
 	err = s.view(ctx, func(v *state.View) error {
 		var files []projectfiles.File
 		if sources, files, err = s.projects.Check(v, d, asked, mayRead); err != nil {

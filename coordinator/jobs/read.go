@@ -46,6 +46,12 @@ type Job struct {
 	lacksMain    bool           // its main result is private
 	quotesScript bool           // see mayQuoteScript
 	wholeSpec    *state.Spec    // Spec before anything was hidden from its reader
+
+	// See public.go.
+	opening      *opening
+	closedInputs []*command.Input
+	described    *description
+	opensNothing bool
 }
 
 // Get returns a job that p may read. If list is not empty, the job must be in this list.

@@ -71,6 +71,9 @@ func (s *Service) OpenInput(ctx context.Context, j *Job, name string, n int) (*F
 		if n == 0 && isHidden(in) {
 			return nil, errHiddenInput
 		}
+		if n == 0 && !j.MayOpen(in) {
+			return nil, errInputNotPublic
+		}
 		if n == 0 && in.Awaits() != "" {
 			return nil, fmt.Errorf("%w: the job has not received this input, which was to come from %s",
 				command.ErrNotFound, ReferenceOf(in))
@@ -96,6 +99,9 @@ var errDestroyed = errors.New("the files of this job were destroyed at the end o
 func (s *Service) openFile(j *Job, name, sha256 string, size int64, contentType string) (*File, error) {
 	if uws.Phase(j.Phase) == uws.Archived {
 		return nil, fmt.Errorf("%w: %w", command.ErrNotFound, errDestroyed)
+	}
+	if j.opensNothing {
+		return nil, fmt.Errorf("%w: this file is not public", command.ErrNotFound)
 	}
 	f, err := s.cfg.Files.Open(sha256)
 	if err != nil {

@@ -141,8 +141,10 @@ func (s *Service) findComputed(
 	return found, nil
 }
 
-// reusable returns a job whose results p may reuse, or nil.
+// reusable returns a job whose results p may reuse, or nil. That it is public is not enough: the new job would be p's
+// own, with all files.
 func (s *Service) reusable(v *state.View, p auth.Principal, id string) (*state.Job, error) {
+	p = p.WithoutPublic()
 	j, err := v.Job(id)
 	if err != nil || uws.Phase(j.Phase) != uws.Completed || s.cfg.Guard.Allow(p, auth.FindJob, auth.Job(j)) != nil {
 		return nil, ignoreNotFound(err)

@@ -28,7 +28,7 @@ func (s *Service) ResultKey(job string, link *state.Link, result string) string 
 
 // GetByResultKey returns a job and its result for a ResultKey. It fails with ErrNoLink.
 func (s *Service) GetByResultKey(ctx context.Context, id, result, key string) (*Job, *command.Output, error) {
-	visitor := auth.Principal{Anonymous: true, Guest: true} // so the link also expires for an anonymous job
+	visitor := auth.Principal{Anonymous: true, Guest: true, IgnoresPublic: true} // so the link also expires for an anonymous job
 	err := s.view(ctx, func(v *state.View) error {
 		j, err := findJob(v, "", id)
 		if err != nil {

@@ -44,10 +44,6 @@ func (s *Service) MayReadInput(v *state.View, p auth.Principal, j *state.Job, in
 	case in.Gathering == nil:
 		return true, nil
 	}
-	sweep, err := v.Sweep(in.Gathering.Sweep)
-	if err != nil || !s.mayReadSweep(p, sweep) {
-		return false, ignoreNotFound(err)
-	}
 	return s.mayReadGathered(v, p, j, in)
 }
 
@@ -107,6 +103,12 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 			reader.hideInput(i, in)
 		}
 	}
+	if err := s.closeInputs(v, p, &reader); err != nil {
+		return nil, err
+	}
+	reader.Spec.FormerLogs = slices.DeleteFunc(reader.Spec.FormerLogs, func(l *command.LogFile) bool {
+		return !reader.opening.hasLog(j.Job, nil, l.Name)
+	})
 	reader.GoneInputs, reader.Hidden.GoneInputs = slices.Clone(j.GoneInputs), map[int]*command.Input{}
 	for i, in := range j.GoneInputs {
 		readable, err := s.MayReadInput(v, p, j.Job, in)

@@ -82,7 +82,7 @@ func (s *Service) FetchResults(ctx context.Context, j *Job, outputs ...*command.
 
 // FetchInput is Fetch for an input of a job, which may be nil. It must precede its download.
 func (s *Service) FetchInput(ctx context.Context, j *Job, in *command.Input) error {
-	if !in.GetStayed() || isHidden(in) || uws.Phase(j.Phase) == uws.Archived {
+	if !in.GetStayed() || isHidden(in) || !j.MayOpen(in) || uws.Phase(j.Phase) == uws.Archived {
 		return nil
 	}
 	unsent, err := s.UnsentIn(j, in)

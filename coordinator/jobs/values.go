@@ -32,7 +32,7 @@ func (s *Service) FirstValues(p auth.Principal, list []*state.Job) (map[string]*
 			if ignoreNotFound(err) != nil {
 				return err
 			}
-			private, err := s.PrivateFor(v, p, j)
+			private, err := s.withheldFrom(v, p, j)
 			if err != nil {
 				return err
 			}

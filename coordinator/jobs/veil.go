@@ -35,7 +35,7 @@ type Veil struct {
 
 // VeilOf returns the Veil for a reader of a sweep. It must not be used inside a view of the state.
 func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
-	w := &Veil{service: s, reader: p, owner: r.Owner, view: s.cfg.State.View}
+	w := &Veil{service: s, reader: p.WithoutPublic(), owner: r.Owner, view: s.cfg.State.View}
 	w.showsSources = s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil
 	w.hidesPrivate = !s.ReadsPrivate(p, auth.Sweep(r))
 	w.hidesFileKeys = !s.readsKeys(p, auth.Sweep(r))

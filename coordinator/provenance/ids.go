@@ -87,6 +87,16 @@ func parseID(id, authority string) (target, error) {
 	return target{id: q, node: n}, nil
 }
 
+// JobOfID returns the job that an id names, or "". It checks no right, and not whether the job exists.
+func (s *Service) JobOfID(id string) string {
+	authority, _ := s.readAuthority() // without it, the other forms are still understood
+	t, err := parseID(id, authority)
+	if err != nil || t.kind != jobNode {
+		return ""
+	}
+	return t.name
+}
+
 // parseName returns the qualified name for an id in any of its forms.
 func parseName(id, authority string) (prov.QName, bool) {
 	if base := strings.TrimRight(authority, "/") + "/id/"; strings.HasPrefix(id, base) {

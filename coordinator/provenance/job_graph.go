@@ -14,31 +14,30 @@ import (
 // collected from the state and the content store (collectFacts). Then prov.FromJob makes the graph from them. It
 // waits for memory, and has the errors of the meter.
 func (s *Service) JobGraph(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
-	return withoutFacts(s.jobGraph(ctx, p, list, id, false))
+	return s.jobGraph(ctx, p, list, id, jobGraphOptions{})
 }
 
 // JobGraphWithoutRows is JobGraph with Query.WithoutRows.
 func (s *Service) JobGraphWithoutRows(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
-	return withoutFacts(s.jobGraph(ctx, p, list, id, true))
+	return s.jobGraph(ctx, p, list, id, jobGraphOptions{withoutRows: true})
 }
 
-// JobGraphWithFacts is JobGraph with Answer.Facts.
+// JobGraphWithFacts is JobGraph with Answer.Facts, for a crate. So it has only the results that p can download.
 func (s *Service) JobGraphWithFacts(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
-	return s.jobGraph(ctx, p, list, id, false)
+	return s.jobGraph(ctx, p, list, id, jobGraphOptions{forCrate: true})
 }
 
-func withoutFacts(answer *Answer, err error) (*Answer, error) {
-	if err == nil {
-		answer.Facts = nil
-	}
-	return answer, err
-}
+type jobGraphOptions struct{ withoutRows, forCrate bool }
 
-func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id string, withoutRows bool) (*Answer, error) {
+func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id string, o jobGraphOptions) (*Answer, error) {
 	job, attempts, err := s.cfg.Jobs.GetWithAttempts(ctx, p, list, id)
 	if err != nil {
 		return nil, err
 	}
+	if !o.forCrate {
+		job = job.Described()
+	}
+	withoutRows := o.withoutRows
 	memory := newSearchMemory(ctx)
 	defer memory.release()
 	project, err := s.viewProject(ctx, p, job, memory, withoutRows)
@@ -62,6 +61,9 @@ func (s *Service) jobGraph(ctx context.Context, p auth.Principal, list, id strin
 	if answer.Facts, answer.Graph, err = s.makeJobGraph(ctx, stored); err != nil {
 		release()
 		return nil, err
+	}
+	if !o.forCrate {
+		answer.Facts = nil
 	}
 	return answer, nil
 }

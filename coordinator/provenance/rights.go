@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"consort/coordinator/auth"
-	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/prov"
@@ -423,7 +422,7 @@ func (s *Service) resultInfo(v *state.View, p auth.Principal, job *state.Job, re
 	}
 
 	for _, l := range a.GetFacts().GetLogs() {
-		if l.Name == result && (!jobs.IsPrivateLog(a, l) || s.cfg.Jobs.ReadsPrivate(p, auth.Job(job))) {
+		if l.Name == result && !s.cfg.Jobs.HidesLog(p, job, a, l) {
 			return FileInfo{SHA256: l.Sha256, Size: l.Size, Name: l.Name, Job: job.Id, Result: result}, nil
 		}
 	}

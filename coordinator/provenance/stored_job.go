@@ -30,7 +30,7 @@ func (s *Service) readStoredJob(v *state.View, p auth.Principal, id string) (*st
 	for i, a := range attempts {
 		attempts[i] = job.SharedAttempt(a)
 	}
-	return &storedJob{job: job, attempts: attempts, caller: p, project: new(Project)}, err
+	return &storedJob{job: job.Described(), attempts: attempts, caller: p, project: new(Project)}, err
 }
 
 // projectFileBytes is what a file of a project counts in storedBytes.

@@ -29,6 +29,7 @@ type traversalOptions struct {
 	asDocuments               bool // back from a job, follow only the files of its project that its document has
 	withCopies                bool // see followCopies
 	onlyJobs                  bool // of the files of projects, follow only those that lead to further jobs
+	ownedBy                   *string // if it is set, the traversal ends at deleted jobs and at those of other owners
 }
 
 // seenJob is a job that a traversal visited.
@@ -244,6 +245,9 @@ func (t *traversal) passesFilters(j *state.Job, visible bool) bool {
 	phase := uws.Phase(j.Phase)
 	isDraft := j.QueuedUs == 0 && !j.Deleted // or was one until it ended; it used nothing
 	if j.CreatedUs > t.options.from.asOf || isDraft {
+		return false
+	}
+	if owner := t.options.ownedBy; owner != nil && (j.Deleted || j.Owner != *owner) {
 		return false
 	}
 	created := time.UnixMicro(j.CreatedUs)

@@ -49,7 +49,7 @@ type evidence struct {
 	fragments    []*siteFragment
 	retractions  []retractionNote
 	private      *jobs.Private // the outputs that the caller may not know
-	readsPrivate bool
+	hidesLog     func(*state.Attempt, *command.LogFile) bool
 	hidden       map[string]bool // the entities of the inputs that the caller may not know
 	request      string          // see siteapi.Lease.RequestHash
 }
@@ -150,7 +150,7 @@ func (s *Service) readEvidence(v *state.View, p auth.Principal, id string) (*evi
 		return nil, err
 	}
 	e := &evidence{storedJob: stored, hidden: map[string]bool{}}
-	e.readsPrivate = s.cfg.Jobs.ReadsPrivate(p, auth.Job(stored.job.Job))
+	e.hidesLog = func(a *state.Attempt, l *command.LogFile) bool { return s.cfg.Jobs.HidesLog(p, stored.job.Job, a, l) }
 	if e.private, err = s.cfg.Jobs.PrivateFor(v, p, stored.job.Job); err != nil {
 		return nil, err
 	}
@@ -310,13 +310,13 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence, manife
 	}
 	for _, a := range e.attempts {
 		for _, l := range a.GetFacts().GetLogs() {
-			isHidden := !e.readsPrivate && jobs.IsPrivateLog(a, l)
+			isHidden := e.hidesLog(a, l)
 			files = append(files, storedFile{fmt.Sprintf("attempt %d: %s", a.Epoch, l.Name), l.Sha256, isHidden})
 		}
 	}
 
 	for _, l := range e.job.Spec.FormerLogs {
-		files = append(files, storedFile{what: "imported " + l.Name, sha: l.Sha256})
+		files = append(files, storedFile{what: "imported " + l.Name, sha: l.Sha256, hidden: e.hidesLog(nil, l)})
 	}
 
 	members := map[string][]storedFile{}

@@ -131,7 +131,7 @@ func (e *evidence) compareWithState(r *Report, what string, a *state.Attempt, p 
 				stored = k
 			}
 		}
-		checkHash(l.Name, l.SHA256, stored.Sha256, !e.readsPrivate && jobs.IsPrivateLog(a, stored))
+		checkHash(l.Name, l.SHA256, stored.Sha256, e.hidesLog(a, stored))
 	}
 
 	checkHashes := func(name string, signed, stored []string) {

@@ -61,8 +61,8 @@ func ValidUser(name string) bool {
 		name != "." && name != ".." && !slices.Contains(reservedNames, name)
 }
 
-// Accounts has the users, groups, tokens and access rules in memory, so that each request can be checked without
-// reading the database. It has its own lock: a check never waits until a command is on the disk. A change is visible
+// Accounts has the users, groups, tokens, access rules and public results in memory, so that each request can be checked
+// without reading the database. It has its own lock: a check never waits until a command is on the disk. A change is visible
 // when the command is applied on this node. The records that it returns must not be changed.
 type Accounts struct {
 	mu     sync.RWMutex
@@ -72,6 +72,7 @@ type Accounts struct {
 	tokens map[string]*Token // by id
 	hashes map[[sha256.Size]byte]*Token
 	access map[Restricted]*Access
+	public map[string]*PublicResult // by job
 	rights uint64 // see RightsVersion
 	grants uint64 // see GrantsVersion
 
@@ -89,6 +90,7 @@ func NewAccounts(records ...proto.Message) *Accounts {
 	a := &Accounts{
 		users: map[string]*User{}, groups: map[string]*Group{}, tokens: map[string]*Token{},
 		hashes: map[[sha256.Size]byte]*Token{}, access: map[Restricted]*Access{}, spent: map[string]*Group{},
+		public: map[string]*PublicResult{},
 	}
 	a.Add(records...)
 	return a
@@ -116,6 +118,8 @@ func (a *Accounts) Add(records ...proto.Message) {
 		case *command.DeleteGroup:
 			delete(a.groups, r.Name)
 			delete(a.spent, r.Name)
+		case *PublicResult:
+			a.public[r.Job] = r
 		case *Token:
 			a.tokens[r.Id], a.hashes[[sha256.Size]byte(r.Sha256)] = r, r
 		case *Access:
@@ -142,6 +146,7 @@ func (a *Accounts) replace(other *Accounts) {
 	a.users, a.groups, a.tokens, a.hashes, a.access =
 		other.users, other.groups, other.tokens, other.hashes, other.access
 	a.spent = other.spent
+	a.public = other.public
 	a.level12Us.Store(other.level12Us.Load())
 	a.rights++
 	a.grants++
@@ -308,6 +313,7 @@ func loadAccounts(txn *scan.Txn) (*Accounts, error) {
 		func() ([]proto.Message, error) { return readMessages[Group](v, tagGroup) },
 		func() ([]proto.Message, error) { return readMessages[Token](v, tagToken) },
 		func() ([]proto.Message, error) { return readMessages[Access](v, tagAccess) },
+		func() ([]proto.Message, error) { return readMessages[PublicResult](v, tagPublic) },
 	} {
 		records, err := load()
 		if err != nil {

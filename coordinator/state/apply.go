@@ -204,7 +204,7 @@ func (t *tx) run(c *command.Command) *command.Result {
 	case *command.Command_AbortJob:
 		return t.abortJob(body.AbortJob)
 	case *command.Command_DeleteJobs:
-		return t.forJobs(body.DeleteJobs.Ids, t.deleteJob)
+		return t.deleteJobs(body.DeleteJobs)
 	case *command.Command_ArchiveJobs:
 		return t.forJobs(body.ArchiveJobs.Ids, func(j *Job) { t.archiveJob(j, body.ArchiveJobs) })
 	case *command.Command_MarkSeen:
@@ -317,6 +317,12 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.addLink(body.AddLink)
 	case *command.Command_RevokeLink:
 		return t.revokeLink(body.RevokeLink)
+	case *command.Command_MarkHistory:
+		return t.markHistory(body.MarkHistory)
+	case *command.Command_PublishResult:
+		return t.publishResult(body.PublishResult)
+	case *command.Command_WithdrawResult:
+		return t.withdrawResult(body.WithdrawResult)
 	case *command.Command_RecordLogin:
 		return t.recordLogin(body.RecordLogin)
 	case *command.Command_DeleteGroup:

@@ -91,7 +91,7 @@ func (t *tx) auditJobs(c *command.Command) {
 		strings.HasPrefix(t.principal, command.PrincipalSite) {
 		return
 	}
-	if c.GetPutFirst() != nil { // which has an entry of its own
+	if c.GetPutFirst() != nil || c.GetPublishResult() != nil || c.GetWithdrawResult() != nil { // these make their own
 		return
 	}
 	for i, change := range t.changes {

@@ -60,8 +60,13 @@ func unmarkGuestDraft(j *Job) {
 }
 
 // setDestruction sets the destruction time of a job; 0 means never. A guest's draft gets a later time than its expiry
-// only when it is run.
+// only when it is run. A job with public files gets the time when they are withdrawn.
 func setDestruction(j *Job, us int64) {
+	if j.HasPublicFiles() {
+		j.PrivateDestructionUs = &us
+		return
+	}
+
 	j.DestructionUs = us
 	if !isExpiringDraft(j) {
 		return

@@ -79,6 +79,7 @@ func (t *tx) importJob(source string, c *command.ImportedJob) *command.ImportOut
 		outcome.Kind = command.ImportOutcome_REPLACED
 		j.Owner, j.CreatedUs, j.Version = before.Owner, before.CreatedUs, before.Version
 		j.Sharing, j.DestructionUs = before.Sharing, before.DestructionUs
+		j.HistoryOf = before.HistoryOf
 	}
 	t.setImportedTimes(j, c)
 	if c.Repairs > 0 {

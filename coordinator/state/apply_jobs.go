@@ -535,9 +535,18 @@ func (t *tx) forJobs(jobs []string, change func(*Job)) *command.Result {
 	return new(command.Result)
 }
 
-// deleteJob hides a job from users and queues its purge. A job that has not ended is aborted first.
+func (t *tx) deleteJobs(c *command.DeleteJobs) *command.Result {
+	for _, id := range c.Ids {
+		if result := t.publicResultOf(t.job(id)); result != nil {
+			return refuse(command.Result_ILLEGAL_PHASE, "%s", result.WhyKept("job "+id))
+		}
+	}
+	return t.forJobs(c.Ids, t.deleteJob)
+}
+
+// deleteJob hides a job from users and queues its purge. A job that has not ended is aborted first. A public job stays.
 func (t *tx) deleteJob(j *Job) {
-	if j.Deleted {
+	if j.Deleted || t.publicResultOf(j) != nil {
 		return
 	}
 	if !isFinal(j) {

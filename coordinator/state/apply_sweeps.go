@@ -280,6 +280,11 @@ func (t *tx) changeSweep(c *command.ChangeSweep) *command.Result {
 	case c.GetDestructionUs() < 0:
 		return refuse(command.Result_INVALID, "a time is negative")
 	}
+	if c.Delete {
+		if result := t.publicResultOfSweep(s.Id); result != nil {
+			return refuse(command.Result_ILLEGAL_PHASE, "%s", result.WhyKept("a row of sweep "+s.Name))
+		}
+	}
 
 	if c.Share != nil {
 		if refusal := t.shareSweep(s, c.Share); refusal != nil {

@@ -18,7 +18,7 @@ import (
 // neededAtStart are the tags whose blocks are checked before a database is opened. Badger treats a damaged block as
 // missing keys. Without these, jobs would be missing in memory, or a revoked token would be valid again.
 var neededAtStart = []byte{tagMeta, tagRaft, tagActive, tagEnded, tagUser, tagGroup, tagToken, tagTokenHash, tagAccess,
-	tagOpenID, tagSite, tagSiteKey, tagSiteToken, tagDefinition, tagAlias, tagClosed, tagName, tagMigration}
+	tagOpenID, tagSite, tagSiteKey, tagSiteToken, tagDefinition, tagAlias, tagClosed, tagName, tagMigration, tagPublic}
 
 // damagedFile, in the directory of a database, has the damage that a check found. It prevents further starts: Badger
 // may have merged the damaged table meanwhile, and then nothing else shows that records are lost.

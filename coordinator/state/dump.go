@@ -34,7 +34,7 @@ var dumped = map[byte]proto.Message{
 
 	tagName: (*DefinitionName)(nil), tagMigration: (*Migration)(nil), tagBackup: (*LastBackup)(nil),
 	tagSums: (*YearOfUse)(nil), tagUncounted: (*UncountedUse)(nil),
-	tagFormerJob: (*FormerJob)(nil), tagFormerFile: (*FormerFile)(nil),
+	tagFormerJob: (*FormerJob)(nil), tagFormerFile: (*FormerFile)(nil), tagPublic: (*PublicResult)(nil),
 }
 
 // dumpedOfSweeps is dumped for the kinds of tagSweep.

@@ -161,6 +161,10 @@ const (
 	tagFormerFile     = '=' // = text:former id                              FormerFile
 	tagImportedSecond = '>' // > u64:microseconds                            ImportedSecond
 
+	// Public results; from level 15.
+	tagPublic      = '{' // { id                                             PublicResult
+	tagPublicSweep = '}' // } id:sweep id                                    the results in whose history it has rows
+
 	// The first byte of a holder.
 	holderJob        = 'j'
 	holderLogs       = 'l'

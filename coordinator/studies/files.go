@@ -63,7 +63,8 @@ func (s *Service) AllowFiles(ctx context.Context, p auth.Principal, files []user
 			return err
 		}
 		for f := range wanted {
-			return fmt.Errorf("%w: job %s has no file %.64q, or it has expired", command.ErrNotFound, id, f.SHA256)
+			return fmt.Errorf("%w: job %s has no file %.64q, or it has expired, or it is not shared with you",
+				command.ErrNotFound, id, f.SHA256)
 		}
 	}
 	return s.Jobs.Fetch(ctx, unsent)
@@ -96,6 +97,9 @@ func (s *Service) takeOthers(ctx context.Context, p auth.Principal, j *jobs.Job,
 	defer hold.Release()
 	need := hold.Peak()
 	for _, in := range j.Spec.Inputs {
+		if !j.MayOpen(in) {
+			continue
+		}
 		if in.Stayed || in.Source == command.Input_URL || in.IsAwaited() || uws.Phase(j.Phase) == uws.Archived {
 			continue
 		}

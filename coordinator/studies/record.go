@@ -187,7 +187,7 @@ func (r *record) sourcesOf(made *userapi.RecordInput, in *command.Input, gathere
 	if in.Source != command.Input_GATHERED {
 		return nil
 	}
-	if in.Folder == nil && !r.Expired {
+	if in.Folder == nil && !r.Expired && r.job.MayOpen(in) {
 		if all, err := r.rowsOfTable(made); err == nil {
 			return all
 		}

@@ -9,6 +9,7 @@
 //	keep.go    keeps these files longer
 //	graph.go   the steps in pictures and trees
 //	deletion.go the later steps that lose their history by a deletion
+//	public.go  makes a job public with its history; publicplan.go lists what that shows
 package studies
 
 import (

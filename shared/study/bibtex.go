@@ -128,3 +128,19 @@ func bibName(name string, mostCommas int) string {
 	}
 	return asLaTeX(name)
 }
+
+// CiteResult returns the citation of a public result as a sentence, and as a BibTeX entry.
+func CiteResult(r *userapi.PublicResult, year int) (text, entry string) {
+	var authors []Author
+	for name := range strings.SplitSeq(r.Author, ";") {
+		if name = strings.TrimSpace(name); name != "" {
+			authors = append(authors, Author{Name: name})
+		}
+	}
+
+	b := bibliography{isKnown: map[string]bool{}, keys: map[string]int{}}
+	b.add(r.Job, r.Job, "title", "{"+asLaTeX(r.Title)+"}", "author", bibAuthors(authors), "year", fmt.Sprint(year),
+		"howpublished", asLaTeX(r.Identifier), "url", asVerbatim(r.Identifier))
+	text = fmt.Sprintf("%s (%d). %s. %s", r.Author, year, strings.TrimSuffix(r.Title, "."), r.Identifier)
+	return text, b.entries[0]
+}

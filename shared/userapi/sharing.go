@@ -12,6 +12,8 @@ type Sharing struct {
 	Users  []string `json:"users,omitempty"`
 	Groups []string `json:"groups,omitempty"`
 	Links  []Link   `json:"links,omitempty"`
+	// Public has the public results that the job is part of: its own, and those that have it in their history.
+	Public []PublicResult `json:"public,omitempty"`
 }
 
 // Link lets everybody read a job who has its address.

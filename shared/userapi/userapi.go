@@ -94,7 +94,8 @@ type Job struct {
 	ReasonCode string `json:"reasonCode,omitempty"`
 	// one for each note: input, doubt, used-site, removed or ""; absent if no note has a code
 	NoteCodes []string `json:"noteCodes,omitempty"`
-	// LacksPrivate is true if some outputs are not shared with you, because they are hidden or can contain a secret.
+	// LacksPrivate is true if some outputs are not shared with you, because they are hidden, can contain a secret, or
+	// are not public.
 	LacksPrivate bool `json:"lacksPrivate,omitempty"`
 }
 

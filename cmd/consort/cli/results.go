@@ -224,7 +224,7 @@ func (a *App) warnIncomplete(job *userapi.Job) {
 	}
 }
 
-const notShared = "not shared with you, because they are hidden files or can contain a secret"
+const notShared = "not shared with you, because they are hidden files, can contain a secret, or are not public"
 
 func whyNoResults(job *userapi.Job) string {
 	switch {

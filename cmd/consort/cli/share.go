@@ -17,6 +17,8 @@ type shareFlags struct {
 	link, stop    bool
 	days          int
 	transfers     bool
+	public        bool
+	publish       userapi.MakePublic
 }
 
 func (f shareFlags) namesReaders() bool { return len(f.users)+len(f.groups) > 0 }
@@ -33,11 +35,17 @@ Results of other jobs stay hidden, unless you share those jobs too. Without flag
 With a link, each result gets a URL for curl, TOPCAT and Python, which works as long as the link does.
 
 All users are in the group "users". With --stop, the named users, groups or links lose access at once; --stop alone ends
-all sharing.`,
+all sharing with them.
+
+--public makes one job public for good, under an identifier that a paper can cite. Everybody can then download its
+results, and see the values and the provenance of the job and of your jobs before it. Inputs, logs and the files of
+earlier jobs stay private, unless you name them with --file. The command first lists all that becomes visible, and asks.
+--stop --public withdraws the result.`,
 		`  consort job share j01ke5nz
   consort job share j01ke5nz --user bob --group radio
   consort job share j01ke5nz --link --days 7
   consort job share --label night-42 --group radio
+  consort job share j01ke5nz --public --title "Spectrum of the Crab"
   consort job share j01ke5nz --stop --user bob
   consort job share j01ke5nz --stop --link
   consort job share j01ke5nz --stop`,
@@ -52,10 +60,16 @@ all sharing.`,
 		if f.transfers && (!f.link || f.stop) {
 			return usageError(cmd, "--transfers is only for a new link: add --link")
 		}
+		if err := f.checkPublic(cmd, args); err != nil {
+			return err
+		}
 		return a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			jobs, err := a.selectJobs(cmd, c, &filter, args, f.selection())
 			if err != nil || filter.dryRun {
 				return err
+			}
+			if f.public && !f.stop {
+				return a.makePublic(ctx, c, jobs[0].ID, f.publish, filter.yes)
 			}
 			return a.shareJobs(ctx, c, jobs, f, len(args) != 1)
 		})(cmd, args)
@@ -67,6 +81,12 @@ all sharing.`,
 	flags.Var(flagvalue.Whole(&f.days, 30), "days", "`number` of days until the link expires")
 	flags.BoolVar(&f.transfers, "transfers", false, "let visitors with the link also download results that are "+
 		"kept at the site, which makes the site upload them")
+	flags.BoolVar(&f.public, "public", false, "make the job public, with its history")
+	flags.StringVar(&f.publish.Author, "author", "", "`name` to cite with --public, or several with semicolons; "+
+		"default: your full name")
+	flags.StringVar(&f.publish.Title, "title", "", "`text` to cite with --public; default: the job's label")
+	flags.StringArrayVar(&f.publish.Files, "file", nil, "with --public, also make this `reference` from the list "+
+		"public; repeatable")
 	flags.BoolVar(&f.stop, "stop", false, "stop sharing")
 	a.acceptConfirmedFilters(cmd, &filter)
 	return cmd
@@ -76,7 +96,7 @@ func (f shareFlags) selection() jobSelection {
 	switch {
 	case f.stop:
 		return jobSelection{verb: "stop sharing", confirm: true}
-	case f.link, f.namesReaders():
+	case f.link, f.public, f.namesReaders():
 		return jobSelection{verb: "share", confirm: true}
 	}
 	return jobSelection{verb: "show the readers of"}
@@ -133,7 +153,11 @@ func stopSharing(ctx context.Context, c *userapi.Client, job string, f shareFlag
 	if err != nil {
 		return err
 	}
-	if !f.namesReaders() && !f.link {
+	if f.public {
+		return c.WithdrawPublic(ctx, job)
+	}
+	stopsAll := !f.namesReaders() && !f.link
+	if stopsAll {
 		f.users, f.groups, f.link = sharing.Users, sharing.Groups, true
 	}
 	err = c.ChangeSharing(ctx, job, userapi.ChangeSharing{RemoveUsers: f.users, RemoveGroups: f.groups})
@@ -146,6 +170,10 @@ func stopSharing(ctx context.Context, c *userapi.Client, job string, f shareFlag
 				return err
 			}
 		}
+	}
+	if stopsAll && len(sharing.Public) > 0 { // a paper may cite it, so it takes its own decision
+		return fmt.Errorf("job %s has no other readers now, but it is still public; withdraw the result with: "+
+			"consort job share %s --stop --public", job, sharing.Public[0].Job)
 	}
 	return nil
 }

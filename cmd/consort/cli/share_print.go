@@ -56,6 +56,13 @@ func (a *App) printReaders(jobs []sharedJob, withID bool) error {
 				a.describeLink(job.Job, &link)
 			}
 		}
+		for _, result := range job.Sharing.Public {
+			kind := "public"
+			if result.Job != job.Job {
+				kind = "public history"
+			}
+			rows = append(rows, []string{job.Job, kind, result.Identifier, ""})
+		}
 		if len(rows) == before {
 			a.notify("Job %s is not shared.", job.Job)
 		}

@@ -25,6 +25,7 @@ import (
 	"consort/coordinator/sftpserver"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/coordinator/studies"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
 	"consort/shared/definition"
@@ -126,6 +127,7 @@ var rules = []rule{
 	{accounts.ErrInvitation, http.StatusNotFound, "not-found"},
 	{accounts.ErrExists, http.StatusConflict, "conflict"},
 	{accounts.ErrLoginEnded, http.StatusForbidden, "ended"},
+	{studies.ErrUnconfirmed, http.StatusConflict, "conflict"},
 	{sweeps.ErrDiffers, http.StatusConflict, "conflict"},
 	{command.ErrChanged, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{command.ErrKeyConflict, http.StatusConflict, "conflict"},

@@ -18,6 +18,7 @@ import (
 func (h *Handlers) Routes() []route.Group {
 	return []route.Group{
 		{Title: "Jobs", Routes: slices.Concat(h.changeRoutes(), h.jobRoutes(), h.sharingRoutes(), h.queueRoutes())},
+		{Title: "Public results", Routes: h.publicRoutes()},
 		{Title: "Running jobs", Routes: h.runningRoutes()},
 		{Title: "Sweeps", Routes: h.sweepRoutes()},
 		{Title: "Events", Routes: h.eventRoutes()},

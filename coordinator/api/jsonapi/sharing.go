@@ -44,6 +44,12 @@ func (h *Handlers) getSharing(c *fiber.Ctx) error {
 	for _, l := range s.Links {
 		view.Links = append(view.Links, h.linkView(c, j, l))
 	}
+	if view.Public, err = h.Studies.PublicResultsOf(request.Context(c), id); err != nil {
+		return err
+	}
+	for i := range view.Public {
+		view.Public[i].URL = request.PublicURL(c, view.Public[i].Job)
+	}
 	return c.JSON(view)
 }
 

@@ -1,7 +1,7 @@
 // Package prov is the API for provenance:
 //
 //	/provsap      ProvSAP: the graph around any node, in all formats
-//	/id           redirects an identifier to its provenance
+//	/id           redirects an identifier to its provenance, and a browser to the page of a public job
 //	/prov/tables  the tables of the IVOA provenance model
 //	/ns/fed       the vocabulary of our own terms
 //
@@ -9,13 +9,16 @@
 package prov
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
@@ -81,7 +84,7 @@ func (h *Handlers) Answer(c *fiber.Ctx, form *request.Form, address string) erro
 	q.WithoutRows = q.format.IsPicture() && !q.Members
 	answer, err := h.Studies.Query(ctx, request.Principal(c), q.Query)
 	if err != nil {
-		return explainNotFound(err)
+		return h.explainNotFound(c, err, q.IDs...)
 	}
 	defer answer.Release()
 
@@ -121,7 +124,7 @@ func (h *Handlers) sendCrate(c *fiber.Ctx, q *query) error {
 	}
 	found, err := h.Provenance.Resolve(request.Context(c), request.Principal(c), q.IDs[0])
 	if err != nil {
-		return explainNotFound(err)
+		return h.explainNotFound(c, err, q.IDs...)
 	}
 	if found.Job == "" {
 		return httperror.BadRequest(
@@ -166,8 +169,14 @@ func markTruncated(g *prov.Graph, focus []prov.QName) error {
 	return nil
 }
 
-// explainNotFound makes clear that the ID was not found, not the address.
-func explainNotFound(err error) error {
+// explainNotFound makes clear that the ID was not found, not the address, or that it is that of a withdrawn result.
+func (h *Handlers) explainNotFound(c *fiber.Ctx, err error, ids ...string) error {
+	if errors.Is(err, provenance.ErrNotFound) && len(ids) == 1 {
+		if withdrawn := h.Studies.Withdrawal(request.Context(c), h.Provenance.JobOfID(ids[0])); !withdrawn.IsZero() {
+			message := "this result was public, and was withdrawn on " + withdrawn.UTC().Format(time.DateOnly)
+			return &httperror.Error{Status: fiber.StatusGone, Code: "withdrawn", Message: message}
+		}
+	}
 	if err == provenance.ErrNotFound {
 		return httperror.NotFound("unknown ID, or you have no right to read it")
 	}
@@ -200,16 +209,25 @@ func (h *Handlers) redirectIdentifier(c *fiber.Ctx) error {
 		return httperror.NotFound("unknown identifier")
 	}
 
+	c.Vary(fiber.HeaderAccept)
+	if node.Prefix == "job" && page.WantsHTML(c) {
+		results, err := h.Studies.PublicRecordOf(request.Context(c), node.Local)
+		if err != nil {
+			return err
+		}
+		if len(results) > 0 {
+			return response.SeeOther(c, request.PublicURL(c, node.Local))
+		}
+	}
+
 	format, err := provformat.Negotiate(c.Get(fiber.HeaderAccept))
 	if err != nil {
 		return err
 	}
-
 	found, err := h.Provenance.Resolve(request.Context(c), request.Principal(c), node.String())
 	if err != nil {
-		return explainNotFound(err)
+		return h.explainNotFound(c, err, node.String())
 	}
-	c.Vary(fiber.HeaderAccept)
 	if format.Name == provformat.ROCrate && found.Job == "" {
 		return httperror.BadRequest("only jobs have an " + provformat.ROCrate)
 	}

@@ -75,7 +75,8 @@ func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 	format, _ := ByName(ROCrate)
 
 	if job.LacksFiles() {
-		c.Set(userapi.WarningHeader, "the crate lacks the outputs and logs that are hidden files or can contain a secret")
+		c.Set(userapi.WarningHeader, "the crate lacks the outputs and logs that are hidden files, can contain a "+
+			"secret, or are not public")
 	}
 	if withFiles {
 		return s.stream(c, format, crate)

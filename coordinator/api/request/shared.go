@@ -33,6 +33,9 @@ func SharedResults(c *fiber.Ctx, service *jobs.Service, j *jobs.Job, link *state
 	return all
 }
 
+// PublicURL returns the address of the page of a public job.
+func PublicURL(c *fiber.Ctx, job string) string { return Base(c) + EscapePath("public", job) }
+
 // LoggedPath returns the path of a request for the log, without the key of a shared result.
 func LoggedPath(c *fiber.Ctx) slog.Value {
 	return telemetry.Safe(sharedKey.ReplaceAllString(c.Path(), "${1}KEY"))

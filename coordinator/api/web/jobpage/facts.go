@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/coordinator/api/page"
+	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/state"
@@ -184,7 +185,7 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 		if in.SHA256 != "" {
 			fact.Size = page.Bytes(in.Size)
 		}
-		if in.URL == "" && in.SHA256 != "" && d.phase() != uws.Archived { // an awaited file has no SHA-256
+		if in.URL == "" && in.SHA256 != "" && d.phase() != uws.Archived && mayOpen(d, in.Role, ofRole[in.Role]) { // an awaited file has no SHA-256
 			fact.URL = v.path("rest", d.Job.Job.Definition, d.Id, "parameters", numberedRole(in.Role, ofRole[in.Role]))
 		}
 		fact.JobURL = v.jobURL(ctx, in.Job)
@@ -194,6 +195,12 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 		f.Inputs = append(f.Inputs, fact)
 	}
 	return nil
+}
+
+// mayOpen reports whether the reader can download the n-th file of an input, counted from 1.
+func mayOpen(d *jobData, role string, n int) bool {
+	files := slices.DeleteFunc(slices.Clone(d.Spec.Inputs), func(in *command.Input) bool { return in.Name != role })
+	return n <= len(files) && d.MayOpen(files[n-1])
 }
 
 // numberedRole returns the name of the n-th file of an input, as UWS has it.

@@ -42,6 +42,7 @@ type jobHead struct {
 	CanShare            bool
 	SharedBy            string // the owner, if the job is only shared with the user
 	IsOfGuest           bool   // and the user is one
+	PublicURL           string // of its page for the public; "" if it is not public
 	Relatives           []relative
 	Newer               string // version of the code
 	Outdated            []string
@@ -98,6 +99,9 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	if v.Guard.Allow(v.user, auth.ReadSources, object) != nil {
 		h.SharedBy = cmp.Or(d.Owner, "anonymous")
 	}
+	if len(v.Guard.PublicResults(v.user, d.Job.Job)) > 0 {
+		h.PublicURL = v.path("public", d.Id)
+	}
 	h.IsOfGuest = v.Guard.IsGuest(v.user) && d.Owner == v.user.Owner()
 	h.CanShare = v.Guard.Allow(v.user, auth.ShareJob, object) == nil
 	if v.Guard.Allow(v.user, auth.ChangeJob, object) != nil {
@@ -111,8 +115,8 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 		h.AgainURL = h.CodeURL + "?from=" + d.Id
 	}
 	h.AgainIsBest = d.phase() == uws.Error
-	h.CanDelete = isDraft || d.phase().Final()
-	h.CanAbort = !h.CanDelete
+	h.CanAbort = !isDraft && !d.phase().Final()
+	h.CanDelete = !h.CanAbort && h.PublicURL == ""
 	return h
 }
 

@@ -135,6 +135,9 @@ func (h *Handlers) getJob(c *fiber.Ctx) error {
 // send answers with the page. made is the link that the request has made, or nil.
 func (v *jobView) send(c *fiber.Ctx, made *newLink) error {
 	d, err := v.load(request.Context(c))
+	if isRefusal(err) && !v.Studies.Withdrawal(request.Context(c), v.id).IsZero() {
+		return v.sendWithdrawn(c, v.id)
+	}
 	if err != nil {
 		return httperror.HideForbidden(err)
 	}

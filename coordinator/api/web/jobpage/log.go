@@ -77,6 +77,9 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	}
 	if isPrivate {
 		l.Status, l.DownloadURL = "This log can contain a secret of the job, so it is not shared with you.", ""
+		if d.IsOnlyPublic() {
+			l.Status = "This log is not public."
+		}
 		return l, nil
 	}
 

@@ -137,6 +137,9 @@ func (v *jobView) makeResults(ctx context.Context, d *jobData, hasLog bool) (*jo
 		r.Files = append(r.Files, *v.resultView(ctx, until, d, o, i < maxPreviews || o.Id == v.options.Show))
 		total += o.Size
 	}
+	if d.IsOnlyPublic() && len(r.Files) == 0 {
+		return new(jobResults), nil // the head says why
+	}
 	if r.Size = page.Bytes(total); len(jobs.Unsent(d.Id, d.Results.Outputs...)) > 0 {
 		r.DownloadURL = "" // one click must not move terabytes
 	}

@@ -13,6 +13,7 @@
 //	previews.go  limits and errors of previews
 //	notify.go    whether the owner gets a mail when the job is done
 //	share.go     who else can read the job; sharedresults.go has the addresses for programs
+//	publish.go   the page on which the owner makes it public; public.go has the page that the public cites
 //	facts.go     parameters, inputs and numbers
 //	lineage.go   what the inputs came from, and who used the results
 //	reachable.go the addresses of other pages, if the reader can open them
@@ -83,6 +84,10 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post("/jobs/:id/notify", h.postNotify)
 	r.Get("/jobs/:id/share", h.getShare)
 	r.Post("/jobs/:id/share", h.postShare)
+	r.Get("/jobs/:id/public", h.getPlan)
+	r.Post("/jobs/:id/public", h.postPlan)
+	r.Post("/jobs/:id/withdraw", h.postWithdraw)
+	r.Get("/public/:id", h.getPublic)
 	r.Get("/jobs/:id/open", h.openSharedJob)
 	r.Get("/jobs/:id/files", h.getRunning)
 	r.Get("/jobs/:id/snapshot", h.getSnapshot)

@@ -17,6 +17,8 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/shared/uws"
 )
 
 // sharePanel shows the owner of a job who else can read it. It is not live, so that nothing changes while the owner
@@ -28,6 +30,9 @@ type sharePanel struct {
 	Days, MaxDays   int          // of a new link
 	OffersTransfers bool         // results stay at their site
 	New             *newLink     // nil unless the request has made one
+
+	IsPublic                bool
+	PublishURL, PublishText string // "" if the user can neither make the job public nor withdraw it
 }
 
 // newLink is a link with its address, which is shown only once.
@@ -49,6 +54,7 @@ func (v *jobView) sharePanel(c *fiber.Ctx, d *jobData) *sharePanel {
 		Action: v.path("jobs", d.Id, "share") + "#share", Days: jobs.DefaultLinkDays, MaxDays: jobs.MaxLinkDays,
 	}
 	p.OffersTransfers = jobs.Unsent(d.Id, d.Results.GetOutputs()...) != nil
+	v.offerPublishing(p, d)
 	for _, r := range d.Sharing.Readers() {
 		if r.IsGroup {
 			p.Readers = append(p.Readers, shareReader{Name: "Group " + r.Name, Field: "remove-group", Value: r.Name})
@@ -65,6 +71,20 @@ func (v *jobView) sharePanel(c *fiber.Ctx, d *jobData) *sharePanel {
 		}
 	}
 	return p
+}
+
+func (v *jobView) offerPublishing(p *sharePanel, d *jobData) {
+	results := v.Guard.PublicResults(v.user, d.Job.Job)
+	p.IsPublic = len(results) > 0
+	switch {
+	case slices.ContainsFunc(results, func(r *state.PublicResult) bool { return r.Job == d.Id }):
+		p.PublishText = "Change or withdraw…"
+	case d.phase() == uws.Completed && v.Guard.Allow(v.user, auth.PublishJob, auth.Job(d.Job.Job)) == nil:
+		p.PublishText = "Make public…"
+	default:
+		return
+	}
+	p.PublishURL = v.path("jobs", d.Id, "public")
 }
 
 // getShare answers when a browser loads the address of postShare again.

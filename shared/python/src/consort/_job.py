@@ -6,12 +6,14 @@ import contextlib
 import os
 import re
 import textwrap
+from collections.abc import Iterable
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
 
 from ._errors import ConsortError, Failed, printable, warn
 from ._http import Json, read_body
 from ._progress import Status
+from ._public import make_public
 from ._result import Result
 from ._running import Snapshot
 from ._task import Task
@@ -77,6 +79,18 @@ class Job(Task):
     def use(self) -> Json:
         """Return the memory and the cores that the running job uses and has requested, as the JSON API does."""
         return self._connection.get(self._path("use"))
+
+    def make_public(
+        self, *, author: str = "", title: str = "", files: str | Iterable[str] = (), yes: bool = False
+    ) -> str:
+        """Make the job public with its history, and return its identifier. This lists what becomes visible, and asks."""
+        self.wait()
+        request = {"author": author, "title": title, "files": [files] if isinstance(files, str) else list(files)}
+        return make_public(self._connection, self._path("public"), request, yes)
+
+    def withdraw(self) -> None:
+        """Withdraw the public result that the job is."""
+        self._connection.send("DELETE", self._path("public"), read_body)
 
     def _log(self, stream: str, offset: int) -> str:
         data = bytearray()
