@@ -476,7 +476,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -531,7 +531,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -644,6 +644,9 @@ type Command struct {
 	//	*Command_Remove
 	//	*Command_SaveCredential
 	//	*Command_DeleteCredential
+	//	*Command_MarkHistory
+	//	*Command_PublishResult
+	//	*Command_WithdrawResult
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1558,6 +1561,33 @@ func (x *Command) GetDeleteCredential() *DeleteCredential {
 	return nil
 }
 
+func (x *Command) GetMarkHistory() *MarkHistory {
+	if x != nil {
+		if x, ok := x.Body.(*Command_MarkHistory); ok {
+			return x.MarkHistory
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPublishResult() *PublishResult {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PublishResult); ok {
+			return x.PublishResult
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetWithdrawResult() *WithdrawResult {
+	if x != nil {
+		if x, ok := x.Body.(*Command_WithdrawResult); ok {
+			return x.WithdrawResult
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1934,6 +1964,18 @@ type Command_DeleteCredential struct {
 	DeleteCredential *DeleteCredential `protobuf:"bytes,341,opt,name=delete_credential,json=deleteCredential,proto3,oneof"`
 }
 
+type Command_MarkHistory struct {
+	MarkHistory *MarkHistory `protobuf:"bytes,1220,opt,name=mark_history,json=markHistory,proto3,oneof"`
+}
+
+type Command_PublishResult struct {
+	PublishResult *PublishResult `protobuf:"bytes,1221,opt,name=publish_result,json=publishResult,proto3,oneof"`
+}
+
+type Command_WithdrawResult struct {
+	WithdrawResult *WithdrawResult `protobuf:"bytes,1222,opt,name=withdraw_result,json=withdrawResult,proto3,oneof"`
+}
+
 func (*Command_LeaderStarted) isCommand_Body() {}
 
 func (*Command_CreateCluster) isCommand_Body() {}
@@ -2120,6 +2162,12 @@ func (*Command_SaveCredential) isCommand_Body() {}
 
 func (*Command_DeleteCredential) isCommand_Body() {}
 
+func (*Command_MarkHistory) isCommand_Body() {}
+
+func (*Command_PublishResult) isCommand_Body() {}
+
+func (*Command_WithdrawResult) isCommand_Body() {}
+
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2129,7 +2177,7 @@ type Result struct {
 	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"` // of the job, after the command
 	Phase         string                 `protobuf:"bytes,5,opt,name=phase,proto3" json:"phase,omitempty"`      // of the job, after the command
 	Epoch         uint64                 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`     // of the job, after the command
-	Done          bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`       // Purge, ForgetContent, ExpireRequests, ExpireAudit, DeleteGroup: nothing remains to be done
+	Done          bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`       // Purge, ForgetContent, ExpireRequests, ExpireAudit, DeleteGroup, MarkHistory: all is done
 	Definition    string                 `protobuf:"bytes,8,opt,name=definition,proto3" json:"definition,omitempty"`
 	Site          string                 `protobuf:"bytes,9,opt,name=site,proto3" json:"site,omitempty"`                                   // EnrolSite: the site to which the token belongs
 	RefusedJobs   []string               `protobuf:"bytes,10,rep,name=refused_jobs,json=refusedJobs,proto3" json:"refused_jobs,omitempty"` // GrantLeases: jobs that cannot be leased
@@ -10557,6 +10605,174 @@ func (x *RevokeLink) GetId() string {
 	return ""
 }
 
+// MarkHistory marks jobs as the history of a job that will be made public. That has no effect until PublishResult.
+// It is repeated until its result is done.
+type MarkHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	History       []string               `protobuf:"bytes,2,rep,name=history,proto3" json:"history,omitempty"` // jobs of the same owner
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MarkHistory) Reset() {
+	*x = MarkHistory{}
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MarkHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MarkHistory) ProtoMessage() {}
+
+func (x *MarkHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MarkHistory.ProtoReflect.Descriptor instead.
+func (*MarkHistory) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+}
+
+func (x *MarkHistory) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *MarkHistory) GetHistory() []string {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// PublishResult makes a job public, with the jobs that MarkHistory has marked. It also changes a public result.
+type PublishResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Author        string                 `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
+	Title         string                 `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
+	Files         []string               `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"` // see the record PublicResult; it keeps those that it has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishResult) Reset() {
+	*x = PublishResult{}
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishResult) ProtoMessage() {}
+
+func (x *PublishResult) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishResult.ProtoReflect.Descriptor instead.
+func (*PublishResult) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *PublishResult) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *PublishResult) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *PublishResult) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *PublishResult) GetFiles() []string {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// WithdrawResult ends that.
+type WithdrawResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WithdrawResult) Reset() {
+	*x = WithdrawResult{}
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WithdrawResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WithdrawResult) ProtoMessage() {}
+
+func (x *WithdrawResult) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WithdrawResult.ProtoReflect.Descriptor instead.
+func (*WithdrawResult) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *WithdrawResult) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
 // SetClosed drains a site or closes a definition, or ends that. A drained site gets no new jobs. A closed definition
 // gets no new jobs, and those in the queue wait. Jobs that run continue.
 type SetClosed struct {
@@ -10572,7 +10788,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10584,7 +10800,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10597,7 +10813,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -10646,7 +10862,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10658,7 +10874,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10671,7 +10887,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PutFirst) GetId() string {
@@ -10701,7 +10917,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10713,7 +10929,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10726,7 +10942,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Value) GetName() string {
@@ -10771,7 +10987,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10783,7 +10999,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10796,7 +11012,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -10846,7 +11062,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10858,7 +11074,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10871,7 +11087,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -10907,7 +11123,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10919,7 +11135,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10932,7 +11148,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -10970,7 +11186,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10982,7 +11198,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10995,7 +11211,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -11055,7 +11271,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11067,7 +11283,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11080,7 +11296,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -11236,7 +11452,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11248,7 +11464,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11261,7 +11477,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -11352,7 +11568,7 @@ type SweepLimits struct {
 
 func (x *SweepLimits) Reset() {
 	*x = SweepLimits{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11364,7 +11580,7 @@ func (x *SweepLimits) String() string {
 func (*SweepLimits) ProtoMessage() {}
 
 func (x *SweepLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11377,7 +11593,7 @@ func (x *SweepLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepLimits.ProtoReflect.Descriptor instead.
 func (*SweepLimits) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SweepLimits) GetParallel() uint32 {
@@ -11404,7 +11620,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11416,7 +11632,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11429,7 +11645,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *PassSweep) GetId() string {
@@ -11453,7 +11669,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11465,7 +11681,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11478,7 +11694,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ResetRows) GetId() string {
@@ -11521,7 +11737,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11533,7 +11749,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11546,7 +11762,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *StartRows) GetId() string {
@@ -11582,7 +11798,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11594,7 +11810,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11607,7 +11823,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -11642,7 +11858,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11654,7 +11870,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11667,7 +11883,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -11717,7 +11933,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11729,7 +11945,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11742,7 +11958,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -11889,7 +12105,7 @@ type FormerAlias struct {
 
 func (x *FormerAlias) Reset() {
 	*x = FormerAlias{}
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11901,7 +12117,7 @@ func (x *FormerAlias) String() string {
 func (*FormerAlias) ProtoMessage() {}
 
 func (x *FormerAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11914,7 +12130,7 @@ func (x *FormerAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerAlias.ProtoReflect.Descriptor instead.
 func (*FormerAlias) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *FormerAlias) GetId() string {
@@ -11943,7 +12159,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11955,7 +12171,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11968,7 +12184,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -12005,7 +12221,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12017,7 +12233,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12030,7 +12246,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *StageImport) GetJob() string {
@@ -12073,7 +12289,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12085,7 +12301,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12098,7 +12314,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -12136,7 +12352,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12148,7 +12364,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12161,7 +12377,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ImportUser) GetName() string {
@@ -12205,7 +12421,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12217,7 +12433,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12230,7 +12446,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FormerUser) GetName() string {
@@ -12273,7 +12489,7 @@ type HoldPackages struct {
 
 func (x *HoldPackages) Reset() {
 	*x = HoldPackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12285,7 +12501,7 @@ func (x *HoldPackages) String() string {
 func (*HoldPackages) ProtoMessage() {}
 
 func (x *HoldPackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12298,7 +12514,7 @@ func (x *HoldPackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
 func (*HoldPackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *HoldPackages) GetLock() string {
@@ -12334,7 +12550,7 @@ type ReleasePackages struct {
 
 func (x *ReleasePackages) Reset() {
 	*x = ReleasePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12346,7 +12562,7 @@ func (x *ReleasePackages) String() string {
 func (*ReleasePackages) ProtoMessage() {}
 
 func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12359,7 +12575,7 @@ func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
 func (*ReleasePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ReleasePackages) GetOwner() string {
@@ -12394,7 +12610,7 @@ type DeletePackages struct {
 
 func (x *DeletePackages) Reset() {
 	*x = DeletePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12406,7 +12622,7 @@ func (x *DeletePackages) String() string {
 func (*DeletePackages) ProtoMessage() {}
 
 func (x *DeletePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12419,7 +12635,7 @@ func (x *DeletePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
 func (*DeletePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeletePackages) GetName() string {
@@ -12448,7 +12664,7 @@ type FolderPart struct {
 
 func (x *FolderPart) Reset() {
 	*x = FolderPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12460,7 +12676,7 @@ func (x *FolderPart) String() string {
 func (*FolderPart) ProtoMessage() {}
 
 func (x *FolderPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12473,7 +12689,7 @@ func (x *FolderPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
 func (*FolderPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *FolderPart) GetSet() string {
@@ -12510,7 +12726,7 @@ type StoreSources struct {
 
 func (x *StoreSources) Reset() {
 	*x = StoreSources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12522,7 +12738,7 @@ func (x *StoreSources) String() string {
 func (*StoreSources) ProtoMessage() {}
 
 func (x *StoreSources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12535,7 +12751,7 @@ func (x *StoreSources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreSources.ProtoReflect.Descriptor instead.
 func (*StoreSources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StoreSources) GetName() string {
@@ -12620,7 +12836,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12632,7 +12848,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12645,7 +12861,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SignScript) GetName() string {
@@ -12681,7 +12897,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12693,7 +12909,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12706,7 +12922,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{137}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -12739,7 +12955,7 @@ type After_Condition struct {
 
 func (x *After_Condition) Reset() {
 	*x = After_Condition{}
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12751,7 +12967,7 @@ func (x *After_Condition) String() string {
 func (*After_Condition) ProtoMessage() {}
 
 func (x *After_Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12785,7 +13001,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +13013,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +13026,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -12845,7 +13061,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[140]
+	mi := &file_coordinator_command_command_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12857,7 +13073,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[140]
+	mi := &file_coordinator_command_command_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12870,7 +13086,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -12904,7 +13120,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[141]
+	mi := &file_coordinator_command_command_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12916,7 +13132,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[141]
+	mi := &file_coordinator_command_command_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12929,7 +13145,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{139, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -12985,7 +13201,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\xe75\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\xdd7\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -13118,7 +13334,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"importUser\x12;\n" +
 	"\x06remove\x18\xac\x02 \x01(\v2\x1a.consort.command.v1.RemoveB\x04\x80\xb5\x18\vH\x00R\x06remove\x12T\n" +
 	"\x0fsave_credential\x18\xd4\x02 \x01(\v2\".consort.command.v1.SaveCredentialB\x04\x80\xb5\x18\vH\x00R\x0esaveCredential\x12Z\n" +
-	"\x11delete_credential\x18\xd5\x02 \x01(\v2$.consort.command.v1.DeleteCredentialB\x04\x80\xb5\x18\vH\x00R\x10deleteCredentialB\x06\n" +
+	"\x11delete_credential\x18\xd5\x02 \x01(\v2$.consort.command.v1.DeleteCredentialB\x04\x80\xb5\x18\vH\x00R\x10deleteCredential\x12K\n" +
+	"\fmark_history\x18\xc4\t \x01(\v2\x1f.consort.command.v1.MarkHistoryB\x04\x80\xb5\x18\x0fH\x00R\vmarkHistory\x12Q\n" +
+	"\x0epublish_result\x18\xc5\t \x01(\v2!.consort.command.v1.PublishResultB\x04\x80\xb5\x18\x0fH\x00R\rpublishResult\x12T\n" +
+	"\x0fwithdraw_result\x18\xc6\t \x01(\v2\".consort.command.v1.WithdrawResultB\x04\x80\xb5\x18\x0fH\x00R\x0ewithdrawResultB\x06\n" +
 	"\x04bodyJ\x04\b(\x10)\"\xd9\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
@@ -13955,7 +14174,17 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"RevokeLink\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"\xb1\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"9\n" +
+	"\vMarkHistory\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
+	"\ahistory\x18\x02 \x03(\tR\ahistory\"e\n" +
+	"\rPublishResult\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
+	"\x06author\x18\x02 \x01(\tR\x06author\x12\x14\n" +
+	"\x05title\x18\x03 \x01(\tR\x05title\x12\x14\n" +
+	"\x05files\x18\x04 \x03(\tR\x05files\"\"\n" +
+	"\x0eWithdrawResult\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\"\xb1\x01\n" +
 	"\tSetClosed\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".consort.command.v1.SetAccess.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -14189,7 +14418,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 142)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 145)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -14309,41 +14538,44 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*ShareJob)(nil),                      // 115: consort.command.v1.ShareJob
 	(*AddLink)(nil),                       // 116: consort.command.v1.AddLink
 	(*RevokeLink)(nil),                    // 117: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),                     // 118: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                      // 119: consort.command.v1.PutFirst
-	(*Value)(nil),                         // 120: consort.command.v1.Value
-	(*BeginUpload)(nil),                   // 121: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),                  // 122: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),                  // 123: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),                // 124: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),                     // 125: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),                   // 126: consort.command.v1.ChangeSweep
-	(*SweepLimits)(nil),                   // 127: consort.command.v1.SweepLimits
-	(*PassSweep)(nil),                     // 128: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 129: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 130: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 131: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 132: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 133: consort.command.v1.ImportedJob
-	(*FormerAlias)(nil),                   // 134: consort.command.v1.FormerAlias
-	(*ImportedPart)(nil),                  // 135: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 136: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 137: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 138: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 139: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 140: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 141: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 142: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 143: consort.command.v1.FolderPart
-	(*StoreSources)(nil),                  // 144: consort.command.v1.StoreSources
-	(*SignScript)(nil),                    // 145: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 146: consort.command.v1.ExpireScript
-	(*After_Condition)(nil),               // 147: consort.command.v1.After.Condition
-	(*ResetRows_Row)(nil),                 // 148: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 149: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 150: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 151: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 152: google.protobuf.EnumValueOptions
+	(*MarkHistory)(nil),                   // 118: consort.command.v1.MarkHistory
+	(*PublishResult)(nil),                 // 119: consort.command.v1.PublishResult
+	(*WithdrawResult)(nil),                // 120: consort.command.v1.WithdrawResult
+	(*SetClosed)(nil),                     // 121: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                      // 122: consort.command.v1.PutFirst
+	(*Value)(nil),                         // 123: consort.command.v1.Value
+	(*BeginUpload)(nil),                   // 124: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),                  // 125: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),                  // 126: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),                // 127: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),                     // 128: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),                   // 129: consort.command.v1.ChangeSweep
+	(*SweepLimits)(nil),                   // 130: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 131: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 132: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 133: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 134: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 135: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 136: consort.command.v1.ImportedJob
+	(*FormerAlias)(nil),                   // 137: consort.command.v1.FormerAlias
+	(*ImportedPart)(nil),                  // 138: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 139: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 140: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 141: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 142: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 143: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 144: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 145: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 146: consort.command.v1.FolderPart
+	(*StoreSources)(nil),                  // 147: consort.command.v1.StoreSources
+	(*SignScript)(nil),                    // 148: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 149: consort.command.v1.ExpireScript
+	(*After_Condition)(nil),               // 150: consort.command.v1.After.Condition
+	(*ResetRows_Row)(nil),                 // 151: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 152: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 153: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 154: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 155: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	11,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -14385,9 +14617,9 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	93,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	35,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
 	74,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	121, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	122, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	123, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	124, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	125, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	126, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
 	94,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
 	95,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
 	97,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
@@ -14409,142 +14641,145 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	111, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
 	113, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
 	114, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	118, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	119, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	121, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	122, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	28,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	25,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	26,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	27,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	140, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	141, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	142, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	145, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	146, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	144, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
+	143, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	144, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	145, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	148, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	149, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	147, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
 	82,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
 	32,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	33,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	124, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	125, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	126, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	128, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	129, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	130, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	127, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	128, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	129, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	131, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	132, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	133, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
 	54,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
 	55,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
 	101, // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	132, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	136, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	138, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	135, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	139, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	141, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	20,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
 	40,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
 	41,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
-	0,   // 93: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	137, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	13,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 96: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	22,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	29,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	143, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
-	2,   // 100: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 101: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	34,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	31,  // 103: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	30,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	44,  // 105: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
-	44,  // 106: consort.command.v1.ResolveJob.left_to_slurm:type_name -> consort.command.v1.After
-	30,  // 107: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	70,  // 108: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	29,  // 109: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	39,  // 110: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	29,  // 111: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	30,  // 112: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	36,  // 113: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	38,  // 114: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	42,  // 115: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	131, // 116: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	44,  // 117: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
-	147, // 118: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
-	29,  // 119: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	30,  // 120: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	36,  // 121: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	42,  // 122: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	44,  // 123: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
-	56,  // 124: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	53,  // 125: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	58,  // 126: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	59,  // 127: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	60,  // 128: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	62,  // 129: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	63,  // 130: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	68,  // 131: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	66,  // 132: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
-	65,  // 133: consort.command.v1.Facts.secrets:type_name -> consort.command.v1.SecretSearch
-	70,  // 134: consort.command.v1.SecretSearch.logs:type_name -> consort.command.v1.File
-	67,  // 135: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
-	64,  // 136: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	4,   // 137: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
-	70,  // 138: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	73,  // 139: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	5,   // 140: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	70,  // 141: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	79,  // 142: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	64,  // 143: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	61,  // 144: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	64,  // 145: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 146: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	79,  // 147: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	77,  // 148: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	37,  // 149: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	79,  // 150: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	78,  // 151: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	79,  // 152: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
-	72,  // 153: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	120, // 154: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	64,  // 155: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 156: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	79,  // 157: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	85,  // 158: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	43,  // 159: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	96,  // 160: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	96,  // 161: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	6,   // 162: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	112, // 163: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	6,   // 164: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	7,   // 165: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	70,  // 166: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	70,  // 167: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	70,  // 168: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	29,  // 169: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	127, // 170: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	115, // 171: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	127, // 172: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	148, // 173: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	43,  // 174: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	149, // 175: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	133, // 176: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	43,  // 177: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	59,  // 178: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	72,  // 179: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	135, // 180: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	134, // 181: consort.command.v1.ImportedJob.aliases:type_name -> consort.command.v1.FormerAlias
-	30,  // 182: consort.command.v1.ImportedJob.spares:type_name -> consort.command.v1.Input
-	70,  // 183: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	70,  // 184: consort.command.v1.ImportedPart.gone:type_name -> consort.command.v1.File
-	135, // 185: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	8,   // 186: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	139, // 187: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	100, // 188: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	70,  // 189: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	150, // 190: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	45,  // 191: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	151, // 192: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	152, // 193: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	194, // [194:194] is the sub-list for method output_type
-	194, // [194:194] is the sub-list for method input_type
-	194, // [194:194] is the sub-list for extension type_name
-	192, // [192:194] is the sub-list for extension extendee
-	0,   // [0:192] is the sub-list for field type_name
+	118, // 93: consort.command.v1.Command.mark_history:type_name -> consort.command.v1.MarkHistory
+	119, // 94: consort.command.v1.Command.publish_result:type_name -> consort.command.v1.PublishResult
+	120, // 95: consort.command.v1.Command.withdraw_result:type_name -> consort.command.v1.WithdrawResult
+	0,   // 96: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	140, // 97: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	13,  // 98: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 99: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	22,  // 100: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	29,  // 101: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	146, // 102: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	2,   // 103: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 104: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	34,  // 105: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	31,  // 106: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	30,  // 107: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	44,  // 108: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
+	44,  // 109: consort.command.v1.ResolveJob.left_to_slurm:type_name -> consort.command.v1.After
+	30,  // 110: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	70,  // 111: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	29,  // 112: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	39,  // 113: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	29,  // 114: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	30,  // 115: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	36,  // 116: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	38,  // 117: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	42,  // 118: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	134, // 119: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	44,  // 120: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
+	150, // 121: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
+	29,  // 122: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	30,  // 123: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	36,  // 124: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	42,  // 125: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	44,  // 126: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
+	56,  // 127: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	53,  // 128: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	58,  // 129: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	59,  // 130: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	60,  // 131: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	62,  // 132: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	63,  // 133: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	68,  // 134: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	66,  // 135: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	65,  // 136: consort.command.v1.Facts.secrets:type_name -> consort.command.v1.SecretSearch
+	70,  // 137: consort.command.v1.SecretSearch.logs:type_name -> consort.command.v1.File
+	67,  // 138: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	64,  // 139: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	4,   // 140: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
+	70,  // 141: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	73,  // 142: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	5,   // 143: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	70,  // 144: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	79,  // 145: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	64,  // 146: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	61,  // 147: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	64,  // 148: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 149: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 150: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 151: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	37,  // 152: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	79,  // 153: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	78,  // 154: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	79,  // 155: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
+	72,  // 156: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	123, // 157: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	64,  // 158: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 159: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 160: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	85,  // 161: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	43,  // 162: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	96,  // 163: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	96,  // 164: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	6,   // 165: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	112, // 166: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	6,   // 167: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	7,   // 168: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	70,  // 169: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	70,  // 170: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	70,  // 171: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	29,  // 172: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	130, // 173: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	115, // 174: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	130, // 175: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	151, // 176: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	43,  // 177: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	152, // 178: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	136, // 179: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	43,  // 180: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	59,  // 181: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	72,  // 182: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	138, // 183: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	137, // 184: consort.command.v1.ImportedJob.aliases:type_name -> consort.command.v1.FormerAlias
+	30,  // 185: consort.command.v1.ImportedJob.spares:type_name -> consort.command.v1.Input
+	70,  // 186: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	70,  // 187: consort.command.v1.ImportedPart.gone:type_name -> consort.command.v1.File
+	138, // 188: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	8,   // 189: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	142, // 190: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	100, // 191: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	70,  // 192: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	153, // 193: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	45,  // 194: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	154, // 195: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	155, // 196: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	197, // [197:197] is the sub-list for method output_type
+	197, // [197:197] is the sub-list for method input_type
+	197, // [197:197] is the sub-list for extension type_name
+	195, // [195:197] is the sub-list for extension extendee
+	0,   // [0:195] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -14646,6 +14881,9 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_Remove)(nil),
 		(*Command_SaveCredential)(nil),
 		(*Command_DeleteCredential)(nil),
+		(*Command_MarkHistory)(nil),
+		(*Command_PublishResult)(nil),
+		(*Command_WithdrawResult)(nil),
 	}
 	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[36].OneofWrappers = []any{}
@@ -14654,16 +14892,16 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[88].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[90].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[102].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[116].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[117].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[118].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[119].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[120].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[121].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   142,
+			NumMessages:   145,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -26,9 +26,9 @@ type traversalOptions struct {
 	site                      string
 	from                      position // the first job of the page
 	withoutRows               bool
-	asDocuments               bool // back from a job, follow only the files of its project that its document has
-	withCopies                bool // see followCopies
-	onlyJobs                  bool // of the files of projects, follow only those that lead to further jobs
+	asDocuments               bool    // back from a job, follow only the files of its project that its document has
+	withCopies                bool    // see followCopies
+	onlyJobs                  bool    // of the files of projects, follow only those that lead to further jobs
 	ownedBy                   *string // if it is set, the traversal ends at deleted jobs and at those of other owners
 }
 

@@ -44,14 +44,14 @@ func (r *Report) addRemark(what, detail string) {
 // evidence is everything that Verify reads from the state.
 type evidence struct {
 	*storedJob
-	cluster      string
-	parts        []*state.ManifestPart // of the committed attempt
-	fragments    []*siteFragment
-	retractions  []retractionNote
-	private      *jobs.Private // the outputs that the caller may not know
-	hidesLog     func(*state.Attempt, *command.LogFile) bool
-	hidden       map[string]bool // the entities of the inputs that the caller may not know
-	request      string          // see siteapi.Lease.RequestHash
+	cluster     string
+	parts       []*state.ManifestPart // of the committed attempt
+	fragments   []*siteFragment
+	retractions []retractionNote
+	private     *jobs.Private // the outputs that the caller may not know
+	hidesLog    func(*state.Attempt, *command.LogFile) bool
+	hidden      map[string]bool // the entities of the inputs that the caller may not know
+	request     string          // see siteapi.Lease.RequestHash
 }
 
 // retractionNote is a remark about a retracted file.

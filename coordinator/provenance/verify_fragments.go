@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"consort/coordinator/command"
-	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/usertext"

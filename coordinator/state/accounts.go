@@ -73,8 +73,8 @@ type Accounts struct {
 	hashes map[[sha256.Size]byte]*Token
 	access map[Restricted]*Access
 	public map[string]*PublicResult // by job
-	rights uint64 // see RightsVersion
-	grants uint64 // see GrantsVersion
+	rights uint64                   // see RightsVersion
+	grants uint64                   // see GrantsVersion
 
 	level12Us atomic.Int64 // see upgraded.go
 }

@@ -73,7 +73,7 @@ func (x Migration_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Migration_Step.Descriptor instead.
 func (Migration_Step) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27, 0}
 }
 
 type OccurrenceRecord_Kind int32
@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -520,12 +520,15 @@ type Job struct {
 	LinkedCredentials []string              `protobuf:"bytes,640,rep,name=linked_credentials,json=linkedCredentials,proto3" json:"linked_credentials,omitempty"` // see FailAttempt; from level 12
 	Key               string                `protobuf:"bytes,690,opt,name=key,proto3" json:"key,omitempty"`                                                      // of its Definition
 	// These are from level 14; see apply_slurm.go.
-	ForSlurm      bool           `protobuf:"varint,900,opt,name=for_slurm,json=forSlurm,proto3" json:"for_slurm,omitempty"`
-	LeftToSlurm   *command.After `protobuf:"bytes,901,opt,name=left_to_slurm,json=leftToSlurm,proto3" json:"left_to_slurm,omitempty"`
-	HeldInSlurm   bool           `protobuf:"varint,902,opt,name=held_in_slurm,json=heldInSlurm,proto3" json:"held_in_slurm,omitempty"` // when its site last returned it; not for the rows of sweeps
-	GuestDraft    *GuestDraft    `protobuf:"bytes,1160,opt,name=guest_draft,json=guestDraft,proto3" json:"guest_draft,omitempty"`      // from level 15
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ForSlurm    bool           `protobuf:"varint,900,opt,name=for_slurm,json=forSlurm,proto3" json:"for_slurm,omitempty"`
+	LeftToSlurm *command.After `protobuf:"bytes,901,opt,name=left_to_slurm,json=leftToSlurm,proto3" json:"left_to_slurm,omitempty"`
+	HeldInSlurm bool           `protobuf:"varint,902,opt,name=held_in_slurm,json=heldInSlurm,proto3" json:"held_in_slurm,omitempty"` // when its site last returned it; not for the rows of sweeps
+	GuestDraft  *GuestDraft    `protobuf:"bytes,1160,opt,name=guest_draft,json=guestDraft,proto3" json:"guest_draft,omitempty"`      // from level 15
+	// These are from level 15; see apply_public.go.
+	HistoryOf            []string `protobuf:"bytes,1220,rep,name=history_of,json=historyOf,proto3" json:"history_of,omitempty"`                                           // the jobs with which it is public, while their PublicResult is not withdrawn
+	PrivateDestructionUs *int64   `protobuf:"varint,1221,opt,name=private_destruction_us,json=privateDestructionUs,proto3,oneof" json:"private_destruction_us,omitempty"` // present while it has public files, and so no destruction_us
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -1062,6 +1065,105 @@ func (x *Job) GetGuestDraft() *GuestDraft {
 	return nil
 }
 
+func (x *Job) GetHistoryOf() []string {
+	if x != nil {
+		return x.HistoryOf
+	}
+	return nil
+}
+
+func (x *Job) GetPrivateDestructionUs() int64 {
+	if x != nil && x.PrivateDestructionUs != nil {
+		return *x.PrivateDestructionUs
+	}
+	return 0
+}
+
+// PublicResult is the decision of an owner to make a job public. It stays after its withdrawal, with only its times.
+type PublicResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Author        string                 `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
+	Title         string                 `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
+	Files         []string               `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"`                                 // that are public besides the job's results: JOB/NAME or JOB/NAME/PATH, sorted
+	PublishedUs   int64                  `protobuf:"varint,5,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"` // the first time
+	WithdrawnUs   int64                  `protobuf:"varint,6,opt,name=withdrawn_us,json=withdrawnUs,proto3" json:"withdrawn_us,omitempty"` // 0 while it is public
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublicResult) Reset() {
+	*x = PublicResult{}
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublicResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublicResult) ProtoMessage() {}
+
+func (x *PublicResult) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublicResult.ProtoReflect.Descriptor instead.
+func (*PublicResult) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PublicResult) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *PublicResult) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *PublicResult) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *PublicResult) GetFiles() []string {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *PublicResult) GetPublishedUs() int64 {
+	if x != nil {
+		return x.PublishedUs
+	}
+	return 0
+}
+
+func (x *PublicResult) GetWithdrawnUs() int64 {
+	if x != nil {
+		return x.WithdrawnUs
+	}
+	return 0
+}
+
 // GuestDraft marks a job of a guest that was never run; see apply_guestdrafts.go.
 type GuestDraft struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1073,7 +1175,7 @@ type GuestDraft struct {
 
 func (x *GuestDraft) Reset() {
 	*x = GuestDraft{}
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1187,7 @@ func (x *GuestDraft) String() string {
 func (*GuestDraft) ProtoMessage() {}
 
 func (x *GuestDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1200,7 @@ func (x *GuestDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestDraft.ProtoReflect.Descriptor instead.
 func (*GuestDraft) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GuestDraft) GetExpiresUs() int64 {
@@ -1131,7 +1233,7 @@ type Former struct {
 
 func (x *Former) Reset() {
 	*x = Former{}
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1245,7 @@ func (x *Former) String() string {
 func (*Former) ProtoMessage() {}
 
 func (x *Former) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1258,7 @@ func (x *Former) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Former.ProtoReflect.Descriptor instead.
 func (*Former) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Former) GetId() string {
@@ -1220,7 +1322,7 @@ type FormerJob struct {
 
 func (x *FormerJob) Reset() {
 	*x = FormerJob{}
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1334,7 @@ func (x *FormerJob) String() string {
 func (*FormerJob) ProtoMessage() {}
 
 func (x *FormerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1347,7 @@ func (x *FormerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerJob.ProtoReflect.Descriptor instead.
 func (*FormerJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FormerJob) GetFormerId() string {
@@ -1281,7 +1383,7 @@ type FormerFile struct {
 
 func (x *FormerFile) Reset() {
 	*x = FormerFile{}
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1395,7 @@ func (x *FormerFile) String() string {
 func (*FormerFile) ProtoMessage() {}
 
 func (x *FormerFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1408,7 @@ func (x *FormerFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerFile.ProtoReflect.Descriptor instead.
 func (*FormerFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FormerFile) GetJob() string {
@@ -1340,7 +1442,7 @@ type ImportedSecond struct {
 
 func (x *ImportedSecond) Reset() {
 	*x = ImportedSecond{}
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1454,7 @@ func (x *ImportedSecond) String() string {
 func (*ImportedSecond) ProtoMessage() {}
 
 func (x *ImportedSecond) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1467,7 @@ func (x *ImportedSecond) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedSecond.ProtoReflect.Descriptor instead.
 func (*ImportedSecond) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImportedSecond) GetJobs() int64 {
@@ -1386,7 +1488,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1500,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1513,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Failure) GetClass() string {
@@ -1461,7 +1563,7 @@ type Spec struct {
 
 func (x *Spec) Reset() {
 	*x = Spec{}
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1575,7 @@ func (x *Spec) String() string {
 func (*Spec) ProtoMessage() {}
 
 func (x *Spec) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1588,7 @@ func (x *Spec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spec.ProtoReflect.Descriptor instead.
 func (*Spec) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Spec) GetParameters() []*command.Parameter {
@@ -1611,7 +1713,7 @@ type GatheredPart struct {
 
 func (x *GatheredPart) Reset() {
 	*x = GatheredPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1725,7 @@ func (x *GatheredPart) String() string {
 func (*GatheredPart) ProtoMessage() {}
 
 func (x *GatheredPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1738,7 @@ func (x *GatheredPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatheredPart.ProtoReflect.Descriptor instead.
 func (*GatheredPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GatheredPart) GetResults() []*command.Input {
@@ -1658,7 +1760,7 @@ type External struct {
 
 func (x *External) Reset() {
 	*x = External{}
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +1772,7 @@ func (x *External) String() string {
 func (*External) ProtoMessage() {}
 
 func (x *External) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +1785,7 @@ func (x *External) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use External.ProtoReflect.Descriptor instead.
 func (*External) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *External) GetRole() string {
@@ -1745,7 +1847,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +1859,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +1872,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Attempt) GetJob() string {
@@ -1992,7 +2094,7 @@ type CountedUse struct {
 
 func (x *CountedUse) Reset() {
 	*x = CountedUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2106,7 @@ func (x *CountedUse) String() string {
 func (*CountedUse) ProtoMessage() {}
 
 func (x *CountedUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2119,7 @@ func (x *CountedUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountedUse.ProtoReflect.Descriptor instead.
 func (*CountedUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CountedUse) GetGroup() string {
@@ -2084,7 +2186,7 @@ type YearOfUse struct {
 
 func (x *YearOfUse) Reset() {
 	*x = YearOfUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2198,7 @@ func (x *YearOfUse) String() string {
 func (*YearOfUse) ProtoMessage() {}
 
 func (x *YearOfUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2211,7 @@ func (x *YearOfUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use YearOfUse.ProtoReflect.Descriptor instead.
 func (*YearOfUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *YearOfUse) GetUser() string {
@@ -2164,7 +2266,7 @@ type UncountedUse struct {
 
 func (x *UncountedUse) Reset() {
 	*x = UncountedUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2278,7 @@ func (x *UncountedUse) String() string {
 func (*UncountedUse) ProtoMessage() {}
 
 func (x *UncountedUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2291,7 @@ func (x *UncountedUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncountedUse.ProtoReflect.Descriptor instead.
 func (*UncountedUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UncountedUse) GetNextKey() []byte {
@@ -2213,7 +2315,7 @@ type Budget struct {
 
 func (x *Budget) Reset() {
 	*x = Budget{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2327,7 @@ func (x *Budget) String() string {
 func (*Budget) ProtoMessage() {}
 
 func (x *Budget) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2340,7 @@ func (x *Budget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Budget.ProtoReflect.Descriptor instead.
 func (*Budget) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Budget) GetSite() string {
@@ -2286,7 +2388,7 @@ type ManifestPart struct {
 
 func (x *ManifestPart) Reset() {
 	*x = ManifestPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2400,7 @@ func (x *ManifestPart) String() string {
 func (*ManifestPart) ProtoMessage() {}
 
 func (x *ManifestPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2413,7 @@ func (x *ManifestPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestPart.ProtoReflect.Descriptor instead.
 func (*ManifestPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ManifestPart) GetFiles() []*command.File {
@@ -2344,7 +2446,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2458,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2471,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Results) GetEpoch() uint64 {
@@ -2457,7 +2559,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2571,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2584,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Definition) GetName() string {
@@ -2644,7 +2746,7 @@ type DefinitionName struct {
 
 func (x *DefinitionName) Reset() {
 	*x = DefinitionName{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2758,7 @@ func (x *DefinitionName) String() string {
 func (*DefinitionName) ProtoMessage() {}
 
 func (x *DefinitionName) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2771,7 @@ func (x *DefinitionName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionName.ProtoReflect.Descriptor instead.
 func (*DefinitionName) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DefinitionName) GetName() string {
@@ -2703,7 +2805,7 @@ type DraftUse struct {
 
 func (x *DraftUse) Reset() {
 	*x = DraftUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2817,7 @@ func (x *DraftUse) String() string {
 func (*DraftUse) ProtoMessage() {}
 
 func (x *DraftUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2830,7 @@ func (x *DraftUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DraftUse.ProtoReflect.Descriptor instead.
 func (*DraftUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DraftUse) GetUsedUs() int64 {
@@ -2750,7 +2852,7 @@ type OwnedInput struct {
 
 func (x *OwnedInput) Reset() {
 	*x = OwnedInput{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2864,7 @@ func (x *OwnedInput) String() string {
 func (*OwnedInput) ProtoMessage() {}
 
 func (x *OwnedInput) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2877,7 @@ func (x *OwnedInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnedInput.ProtoReflect.Descriptor instead.
 func (*OwnedInput) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OwnedInput) GetJobs() int64 {
@@ -2816,7 +2918,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2930,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2943,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Upload) GetId() string {
@@ -2913,7 +3015,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3027,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3040,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Migration) GetStep() Migration_Step {
@@ -2981,7 +3083,7 @@ type LastBackup struct {
 
 func (x *LastBackup) Reset() {
 	*x = LastBackup{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3095,7 @@ func (x *LastBackup) String() string {
 func (*LastBackup) ProtoMessage() {}
 
 func (x *LastBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3108,7 @@ func (x *LastBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastBackup.ProtoReflect.Descriptor instead.
 func (*LastBackup) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LastBackup) GetTimeUs() int64 {
@@ -3041,7 +3143,7 @@ type RunningBackup struct {
 
 func (x *RunningBackup) Reset() {
 	*x = RunningBackup{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3155,7 @@ func (x *RunningBackup) String() string {
 func (*RunningBackup) ProtoMessage() {}
 
 func (x *RunningBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3168,7 @@ func (x *RunningBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunningBackup.ProtoReflect.Descriptor instead.
 func (*RunningBackup) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RunningBackup) GetTimeUs() int64 {
@@ -3116,7 +3218,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3128,7 +3230,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,7 +3243,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Site) GetName() string {
@@ -3320,7 +3422,7 @@ type SiteTest struct {
 
 func (x *SiteTest) Reset() {
 	*x = SiteTest{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3434,7 @@ func (x *SiteTest) String() string {
 func (*SiteTest) ProtoMessage() {}
 
 func (x *SiteTest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3447,7 @@ func (x *SiteTest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteTest.ProtoReflect.Descriptor instead.
 func (*SiteTest) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SiteTest) GetSite() string {
@@ -3407,7 +3509,7 @@ type TestRun struct {
 
 func (x *TestRun) Reset() {
 	*x = TestRun{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3419,7 +3521,7 @@ func (x *TestRun) String() string {
 func (*TestRun) ProtoMessage() {}
 
 func (x *TestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3432,7 +3534,7 @@ func (x *TestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
 func (*TestRun) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TestRun) GetVersion() string {
@@ -3504,7 +3606,7 @@ type SiteDay struct {
 
 func (x *SiteDay) Reset() {
 	*x = SiteDay{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3618,7 @@ func (x *SiteDay) String() string {
 func (*SiteDay) ProtoMessage() {}
 
 func (x *SiteDay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3631,7 @@ func (x *SiteDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteDay.ProtoReflect.Descriptor instead.
 func (*SiteDay) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SiteDay) GetHour() int64 {
@@ -3574,7 +3676,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3688,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3701,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -3649,7 +3751,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3763,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3776,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Content) GetSize() int64 {
@@ -3716,7 +3818,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3728,7 +3830,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3741,7 +3843,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -3770,7 +3872,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3782,7 +3884,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3795,7 +3897,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Request) GetHash() []byte {
@@ -3832,7 +3934,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3844,7 +3946,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +3959,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -3911,7 +4013,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3923,7 +4025,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3936,7 +4038,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -4005,7 +4107,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4119,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4132,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -4119,7 +4221,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4233,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4246,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *User) GetName() string {
@@ -4312,7 +4414,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4324,7 +4426,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4337,7 +4439,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -4365,14 +4467,15 @@ type Group struct {
 	Application      bool                   `protobuf:"varint,200,opt,name=application,proto3" json:"application,omitempty"`                                   // it belongs to the application with its name
 	ApplicationUsers int32                  `protobuf:"varint,201,opt,name=application_users,json=applicationUsers,proto3" json:"application_users,omitempty"` // how many users that application has
 	Budgets          []*Budget              `protobuf:"bytes,240,rep,name=budgets,proto3" json:"budgets,omitempty"`                                            // from level 11
-	SharedMonth      int32                  `protobuf:"varint,670,opt,name=shared_month,json=sharedMonth,proto3" json:"shared_month,omitempty"`                // the last Month with use of a deleted group of this name; from level 12
+	PublicResults    bool                   `protobuf:"varint,1210,opt,name=public_results,json=publicResults,proto3" json:"public_results,omitempty"`
+	SharedMonth      int32                  `protobuf:"varint,670,opt,name=shared_month,json=sharedMonth,proto3" json:"shared_month,omitempty"` // the last Month with use of a deleted group of this name; from level 12
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4384,7 +4487,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4397,7 +4500,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Group) GetName() string {
@@ -4463,6 +4566,13 @@ func (x *Group) GetBudgets() []*Budget {
 	return nil
 }
 
+func (x *Group) GetPublicResults() bool {
+	if x != nil {
+		return x.PublicResults
+	}
+	return false
+}
+
 func (x *Group) GetSharedMonth() int32 {
 	if x != nil {
 		return x.SharedMonth
@@ -4492,7 +4602,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4504,7 +4614,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4517,7 +4627,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Token) GetId() string {
@@ -4623,7 +4733,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4635,7 +4745,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4648,7 +4758,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Session) GetMethod() string {
@@ -4688,7 +4798,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4810,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +4823,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -4784,7 +4894,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +4906,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +4919,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -4900,7 +5010,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4912,7 +5022,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4925,7 +5035,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -5004,7 +5114,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5016,7 +5126,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5029,7 +5139,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -5068,7 +5178,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5080,7 +5190,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5093,7 +5203,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Link) GetId() string {
@@ -5150,7 +5260,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5272,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5285,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -5250,7 +5360,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5262,7 +5372,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5275,7 +5385,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Sweep) GetId() string {
@@ -5573,7 +5683,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5695,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5708,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -5656,7 +5766,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[53]
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5668,7 +5778,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[53]
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5681,7 +5791,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -5730,7 +5840,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	mi := &file_coordinator_state_record_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5742,7 +5852,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	mi := &file_coordinator_state_record_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5755,7 +5865,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -5836,7 +5946,7 @@ type PackageSet struct {
 
 func (x *PackageSet) Reset() {
 	*x = PackageSet{}
-	mi := &file_coordinator_state_record_proto_msgTypes[55]
+	mi := &file_coordinator_state_record_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5848,7 +5958,7 @@ func (x *PackageSet) String() string {
 func (*PackageSet) ProtoMessage() {}
 
 func (x *PackageSet) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[55]
+	mi := &file_coordinator_state_record_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5861,7 +5971,7 @@ func (x *PackageSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageSet.ProtoReflect.Descriptor instead.
 func (*PackageSet) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PackageSet) GetOwner() string {
@@ -5943,7 +6053,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xe3\x13\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xda\x14\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -6034,7 +6144,18 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rleft_to_slurm\x18\x85\a \x01(\v2\x19.consort.command.v1.AfterR\vleftToSlurm\x12#\n" +
 	"\rheld_in_slurm\x18\x86\a \x01(\bR\vheldInSlurm\x12>\n" +
 	"\vguest_draft\x18\x88\t \x01(\v2\x1c.consort.state.v1.GuestDraftR\n" +
-	"guestDraftJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"R\n" +
+	"guestDraft\x12\x1e\n" +
+	"\n" +
+	"history_of\x18\xc4\t \x03(\tR\thistoryOf\x12:\n" +
+	"\x16private_destruction_us\x18\xc5\t \x01(\x03H\x00R\x14privateDestructionUs\x88\x01\x01B\x19\n" +
+	"\x17_private_destruction_usJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\xaa\x01\n" +
+	"\fPublicResult\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
+	"\x06author\x18\x02 \x01(\tR\x06author\x12\x14\n" +
+	"\x05title\x18\x03 \x01(\tR\x05title\x12\x14\n" +
+	"\x05files\x18\x04 \x03(\tR\x05files\x12!\n" +
+	"\fpublished_us\x18\x05 \x01(\x03R\vpublishedUs\x12!\n" +
+	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\"R\n" +
 	"\n" +
 	"GuestDraft\x12\x1d\n" +
 	"\n" +
@@ -6374,7 +6495,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xc8\x02\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xf0\x02\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x19\n" +
@@ -6385,7 +6506,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05share\x18\x06 \x01(\x05R\x05share\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\bR\vapplication\x12,\n" +
 	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\x123\n" +
-	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\x12\"\n" +
+	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\x12&\n" +
+	"\x0epublic_results\x18\xba\t \x01(\bR\rpublicResults\x12\"\n" +
 	"\fshared_month\x18\x9e\x05 \x01(\x05R\vsharedMonth\"\xf6\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -6560,7 +6682,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -6569,148 +6691,149 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*NodeInvitation)(nil),                  // 4: consort.state.v1.NodeInvitation
 	(*RaftConfiguration)(nil),               // 5: consort.state.v1.RaftConfiguration
 	(*Job)(nil),                             // 6: consort.state.v1.Job
-	(*GuestDraft)(nil),                      // 7: consort.state.v1.GuestDraft
-	(*Former)(nil),                          // 8: consort.state.v1.Former
-	(*FormerJob)(nil),                       // 9: consort.state.v1.FormerJob
-	(*FormerFile)(nil),                      // 10: consort.state.v1.FormerFile
-	(*ImportedSecond)(nil),                  // 11: consort.state.v1.ImportedSecond
-	(*Failure)(nil),                         // 12: consort.state.v1.Failure
-	(*Spec)(nil),                            // 13: consort.state.v1.Spec
-	(*GatheredPart)(nil),                    // 14: consort.state.v1.GatheredPart
-	(*External)(nil),                        // 15: consort.state.v1.External
-	(*Attempt)(nil),                         // 16: consort.state.v1.Attempt
-	(*CountedUse)(nil),                      // 17: consort.state.v1.CountedUse
-	(*YearOfUse)(nil),                       // 18: consort.state.v1.YearOfUse
-	(*UncountedUse)(nil),                    // 19: consort.state.v1.UncountedUse
-	(*Budget)(nil),                          // 20: consort.state.v1.Budget
-	(*ManifestPart)(nil),                    // 21: consort.state.v1.ManifestPart
-	(*Results)(nil),                         // 22: consort.state.v1.Results
-	(*Definition)(nil),                      // 23: consort.state.v1.Definition
-	(*DefinitionName)(nil),                  // 24: consort.state.v1.DefinitionName
-	(*DraftUse)(nil),                        // 25: consort.state.v1.DraftUse
-	(*OwnedInput)(nil),                      // 26: consort.state.v1.OwnedInput
-	(*Upload)(nil),                          // 27: consort.state.v1.Upload
-	(*Migration)(nil),                       // 28: consort.state.v1.Migration
-	(*LastBackup)(nil),                      // 29: consort.state.v1.LastBackup
-	(*RunningBackup)(nil),                   // 30: consort.state.v1.RunningBackup
-	(*Site)(nil),                            // 31: consort.state.v1.Site
-	(*SiteTest)(nil),                        // 32: consort.state.v1.SiteTest
-	(*TestRun)(nil),                         // 33: consort.state.v1.TestRun
-	(*SiteDay)(nil),                         // 34: consort.state.v1.SiteDay
-	(*ClosedDefinition)(nil),                // 35: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 36: consort.state.v1.Content
-	(*Folder)(nil),                          // 37: consort.state.v1.Folder
-	(*Request)(nil),                         // 38: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 39: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 40: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 41: consort.state.v1.Retraction
-	(*User)(nil),                            // 42: consort.state.v1.User
-	(*Invitation)(nil),                      // 43: consort.state.v1.Invitation
-	(*Group)(nil),                           // 44: consort.state.v1.Group
-	(*Token)(nil),                           // 45: consort.state.v1.Token
-	(*Session)(nil),                         // 46: consort.state.v1.Session
-	(*Access)(nil),                          // 47: consort.state.v1.Access
-	(*Usage)(nil),                           // 48: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 49: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 50: consort.state.v1.Sharing
-	(*Link)(nil),                            // 51: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 52: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 53: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 54: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 55: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 56: consort.state.v1.SweepRow
-	(*PackageSet)(nil),                      // 57: consort.state.v1.PackageSet
-	(*command.FeatureLevel)(nil),            // 58: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 59: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 60: consort.command.v1.Comparison
-	(*command.Checkpoint)(nil),              // 61: consort.command.v1.Checkpoint
-	(*command.RaisedMemory)(nil),            // 62: consort.command.v1.RaisedMemory
-	(*command.After)(nil),                   // 63: consort.command.v1.After
-	(*command.Input)(nil),                   // 64: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 65: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 66: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 67: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 68: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 69: consort.command.v1.LogFile
-	(*command.FormerAlias)(nil),             // 70: consort.command.v1.FormerAlias
-	(*command.Facts)(nil),                   // 71: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 72: consort.command.v1.Energy
-	(*command.File)(nil),                    // 73: consort.command.v1.File
-	(*command.Output)(nil),                  // 74: consort.command.v1.Output
-	(*command.Value)(nil),                   // 75: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 76: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 77: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 78: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 79: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 80: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 81: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 82: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 83: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 84: consort.command.v1.ShareJob
+	(*PublicResult)(nil),                    // 7: consort.state.v1.PublicResult
+	(*GuestDraft)(nil),                      // 8: consort.state.v1.GuestDraft
+	(*Former)(nil),                          // 9: consort.state.v1.Former
+	(*FormerJob)(nil),                       // 10: consort.state.v1.FormerJob
+	(*FormerFile)(nil),                      // 11: consort.state.v1.FormerFile
+	(*ImportedSecond)(nil),                  // 12: consort.state.v1.ImportedSecond
+	(*Failure)(nil),                         // 13: consort.state.v1.Failure
+	(*Spec)(nil),                            // 14: consort.state.v1.Spec
+	(*GatheredPart)(nil),                    // 15: consort.state.v1.GatheredPart
+	(*External)(nil),                        // 16: consort.state.v1.External
+	(*Attempt)(nil),                         // 17: consort.state.v1.Attempt
+	(*CountedUse)(nil),                      // 18: consort.state.v1.CountedUse
+	(*YearOfUse)(nil),                       // 19: consort.state.v1.YearOfUse
+	(*UncountedUse)(nil),                    // 20: consort.state.v1.UncountedUse
+	(*Budget)(nil),                          // 21: consort.state.v1.Budget
+	(*ManifestPart)(nil),                    // 22: consort.state.v1.ManifestPart
+	(*Results)(nil),                         // 23: consort.state.v1.Results
+	(*Definition)(nil),                      // 24: consort.state.v1.Definition
+	(*DefinitionName)(nil),                  // 25: consort.state.v1.DefinitionName
+	(*DraftUse)(nil),                        // 26: consort.state.v1.DraftUse
+	(*OwnedInput)(nil),                      // 27: consort.state.v1.OwnedInput
+	(*Upload)(nil),                          // 28: consort.state.v1.Upload
+	(*Migration)(nil),                       // 29: consort.state.v1.Migration
+	(*LastBackup)(nil),                      // 30: consort.state.v1.LastBackup
+	(*RunningBackup)(nil),                   // 31: consort.state.v1.RunningBackup
+	(*Site)(nil),                            // 32: consort.state.v1.Site
+	(*SiteTest)(nil),                        // 33: consort.state.v1.SiteTest
+	(*TestRun)(nil),                         // 34: consort.state.v1.TestRun
+	(*SiteDay)(nil),                         // 35: consort.state.v1.SiteDay
+	(*ClosedDefinition)(nil),                // 36: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 37: consort.state.v1.Content
+	(*Folder)(nil),                          // 38: consort.state.v1.Folder
+	(*Request)(nil),                         // 39: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 40: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 41: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 42: consort.state.v1.Retraction
+	(*User)(nil),                            // 43: consort.state.v1.User
+	(*Invitation)(nil),                      // 44: consort.state.v1.Invitation
+	(*Group)(nil),                           // 45: consort.state.v1.Group
+	(*Token)(nil),                           // 46: consort.state.v1.Token
+	(*Session)(nil),                         // 47: consort.state.v1.Session
+	(*Access)(nil),                          // 48: consort.state.v1.Access
+	(*Usage)(nil),                           // 49: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 50: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 51: consort.state.v1.Sharing
+	(*Link)(nil),                            // 52: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 53: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 54: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 55: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 56: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 57: consort.state.v1.SweepRow
+	(*PackageSet)(nil),                      // 58: consort.state.v1.PackageSet
+	(*command.FeatureLevel)(nil),            // 59: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 60: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 61: consort.command.v1.Comparison
+	(*command.Checkpoint)(nil),              // 62: consort.command.v1.Checkpoint
+	(*command.RaisedMemory)(nil),            // 63: consort.command.v1.RaisedMemory
+	(*command.After)(nil),                   // 64: consort.command.v1.After
+	(*command.Input)(nil),                   // 65: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 66: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 67: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 68: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 69: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 70: consort.command.v1.LogFile
+	(*command.FormerAlias)(nil),             // 71: consort.command.v1.FormerAlias
+	(*command.Facts)(nil),                   // 72: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 73: consort.command.v1.Energy
+	(*command.File)(nil),                    // 74: consort.command.v1.File
+	(*command.Output)(nil),                  // 75: consort.command.v1.Output
+	(*command.Value)(nil),                   // 76: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 77: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 78: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 79: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 80: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 81: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 82: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 83: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 84: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 85: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	58, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	59, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	59, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	60, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	60, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
-	12, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	50, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	8,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	61, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
-	62, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	63, // 9: consort.state.v1.Job.left_to_slurm:type_name -> consort.command.v1.After
-	7,  // 10: consort.state.v1.Job.guest_draft:type_name -> consort.state.v1.GuestDraft
-	64, // 11: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	65, // 12: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	64, // 13: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	66, // 14: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	67, // 15: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	15, // 16: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	68, // 17: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	64, // 18: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	69, // 19: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	70, // 20: consort.state.v1.Spec.former_aliases:type_name -> consort.command.v1.FormerAlias
-	64, // 21: consort.state.v1.Spec.former_spares:type_name -> consort.command.v1.Input
-	63, // 22: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
-	64, // 23: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	71, // 24: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	61, // 25: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	62, // 26: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	17, // 27: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	72, // 28: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	73, // 29: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	73, // 30: consort.state.v1.ManifestPart.gone:type_name -> consort.command.v1.File
-	74, // 31: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	75, // 32: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	74, // 33: consort.state.v1.Results.gone:type_name -> consort.command.v1.Output
-	76, // 34: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	65, // 35: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	77, // 36: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	61, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	13, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
+	51, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	9,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
+	62, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
+	63, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	64, // 9: consort.state.v1.Job.left_to_slurm:type_name -> consort.command.v1.After
+	8,  // 10: consort.state.v1.Job.guest_draft:type_name -> consort.state.v1.GuestDraft
+	65, // 11: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	66, // 12: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	65, // 13: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	67, // 14: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	68, // 15: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	16, // 16: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	69, // 17: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	65, // 18: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	70, // 19: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	71, // 20: consort.state.v1.Spec.former_aliases:type_name -> consort.command.v1.FormerAlias
+	65, // 21: consort.state.v1.Spec.former_spares:type_name -> consort.command.v1.Input
+	64, // 22: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
+	65, // 23: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	72, // 24: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	62, // 25: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	63, // 26: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	18, // 27: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	73, // 28: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	74, // 29: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	74, // 30: consort.state.v1.ManifestPart.gone:type_name -> consort.command.v1.File
+	75, // 31: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	76, // 32: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	75, // 33: consort.state.v1.Results.gone:type_name -> consort.command.v1.Output
+	77, // 34: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	66, // 35: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	78, // 36: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	0,  // 37: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	30, // 38: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	72, // 39: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	78, // 40: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	33, // 41: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	33, // 42: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	33, // 43: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	79, // 44: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	80, // 45: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	31, // 38: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
+	73, // 39: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	79, // 40: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	34, // 41: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	34, // 42: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	34, // 43: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	80, // 44: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	81, // 45: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
 	1,  // 46: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	41, // 47: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	43, // 48: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	81, // 49: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	82, // 50: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	20, // 51: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	46, // 52: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	83, // 53: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	51, // 54: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	73, // 55: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	54, // 56: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	55, // 57: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	50, // 58: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	62, // 59: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	68, // 60: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	84, // 61: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	42, // 47: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	44, // 48: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	82, // 49: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	83, // 50: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	21, // 51: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	47, // 52: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	84, // 53: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	52, // 54: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	74, // 55: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	55, // 56: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	56, // 57: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	51, // 58: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	63, // 59: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	69, // 60: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	85, // 61: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
 	62, // [62:62] is the sub-list for method output_type
 	62, // [62:62] is the sub-list for method input_type
 	62, // [62:62] is the sub-list for extension type_name
@@ -6723,16 +6846,17 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[11].OneofWrappers = []any{}
-	file_coordinator_state_record_proto_msgTypes[21].OneofWrappers = []any{}
-	file_coordinator_state_record_proto_msgTypes[51].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[4].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[12].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[22].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[52].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

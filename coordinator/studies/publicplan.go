@@ -36,7 +36,7 @@ const lineMemory = 400
 
 type publicPlan struct {
 	userapi.PublicPlan
-	service *Service
+	service        *Service
 	owner, visitor auth.Principal
 	history        *provenance.History
 	projectFiles   map[string]bool // that an earlier job of the plan lists

@@ -31,6 +31,18 @@ const setWebhook = (user) => call(user, "PUT", "/account/webhook", { url: portal
 
 const completedJob = () => run("probe", { DESTRUCTION: new Date(Date.now() + 36e5).toISOString() }, alice);
 
+async function publishable() {
+  await call("operator", "PATCH", "/groups/users", { publicResults: true });
+  return (await completedJob()).path + "/public";
+}
+
+async function published() {
+  const path = await publishable();
+  const { confirmation } = await call("alice", "POST", path + "/plan", {});
+  await call("alice", "PUT", path, { confirmation });
+  return path;
+}
+
 async function invite(name) {
   await call("operator", "POST", "/users", { name });
   return (await call("operator", "POST", `/users/${name}/invitation`, {})).link;
@@ -107,6 +119,11 @@ const ofAlice = [
     route: "/jobs/:id/share", button: "Add user", path: sharing,
     fill: { user: "bob" }, mistake: { user: "nobody-here" }, makes: /^Stop sharing/,
   },
+  {
+    route: "/jobs/:id/public", button: "Make all this public", path: publishable, isNew: true,
+    mistake: { files: "no such file" },
+  },
+  { route: "/jobs/:id/withdraw", button: "Withdraw the result", path: published },
   {
     route: "/cite/:id", button: "Keep all of them", path: async () => "/cite/" + (await completedJob()).id, isNew: true,
     fill: { days: "20" }, mistake: { days: "-1" },

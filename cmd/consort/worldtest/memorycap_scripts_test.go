@@ -84,6 +84,8 @@ func readLargeStudy(u *user, s *standalone) {
 	u.atOnce("POST", "/api/v1/scripts/"+scriptOf(u, job)+"/sources", userapi.ScriptSources{}, 200, "id")
 	u.atOnce("GET", "/api/v1/jobs?input=run.sh", nil, 200, job)
 
+	u.atOnce("POST", "/api/v1/jobs/"+job+"/public/plan", userapi.MakePublic{}, 200, "confirmation")
+
 	// These routes walk the study in the same way.
 	u.expect("the records", 200, job)(u.send("GET", study+"/jobs?id="+job, "", nil))
 	u.expect("the page", 200, job)(u.send("GET", "/cite/"+job, "", nil))

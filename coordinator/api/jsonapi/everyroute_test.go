@@ -75,6 +75,12 @@ func (c *contract) useJobs() userapi.Job {
 	c.call(200, "GET "+job+"/sharing", "")
 	c.call(204, "DELETE "+job+"/links/"+link.ID, "")
 
+	c.as(coordtest.Operator).call(204, "PATCH /groups/users", `{"publicResults":true}`)
+	plan := parse[userapi.PublicPlan](c.T, c.call(200, "POST "+job+"/public/plan", `{"title":"A trial"}`))
+	c.call(200, "PUT "+job+"/public", `{"title":"A trial","confirmation":"`+plan.Confirmation+`"}`)
+	c.call(200, "GET "+job+"/public", "")
+	c.call(204, "DELETE "+job+"/public", "")
+
 	events := c.follow("?job="+id, "")
 	events.next()
 	events.close()
