@@ -8,6 +8,15 @@ import { abort, run, runSweep, servers, submit, sunspotsFile, waitFor } from "./
 /** colours are the rules that depend on the theme. */
 const colours = ["color-contrast", "link-in-text-block"];
 
+async function makePublic(job) {
+  const send = (method, below, more) => fetch(`${servers.dev}/api/v1/jobs/${job.id}/public${below}`, {
+    method, headers: { "Content-Type": "application/json" }, body: JSON.stringify({ author: "A. Lovelace", ...more }),
+  });
+  const { confirmation } = await (await send("POST", "/plan")).json();
+  await send("PUT", "", { confirmation });
+  return job.id;
+}
+
 /** makeJobs returns the addresses of one page of each kind, with something to see on it. */
 async function makeJobs() {
   const completed = await run("periodogram", { series: await sunspotsFile(), RUNID: "Sunspots 1700–2008" });
@@ -18,7 +27,11 @@ async function makeJobs() {
   });
   const running = await waitFor(await submit("probe", { seconds: "900" }), "EXECUTING");
   const waiting = await submit("gpu");
+  const [published, withdrawn] = [await makePublic(completed), await makePublic(await run("probe"))];
+  await fetch(`${servers.dev}/api/v1/jobs/${withdrawn}/public`, { method: "DELETE" });
   const pages = {
+    "public result": `/public/${published}`, "plan of a public result": `/jobs/${published}/public`,
+    "withdrawn result": `/public/${withdrawn}`,
     "codes": "/", "form": "/codes/periodogram", "form with an error": "/codes/periodogram?oversampling=200",
     "form, again": `/codes/periodogram?from=${completed.id}&max_period=50`,
     "account": "/account", "usage": "/usage?by=site", "jobs": "/jobs", "no job": "/jobs?search=nothing",
@@ -63,7 +76,7 @@ class Problems {
 
 play("all pages, with axe in light and dark, and on a phone", async (open) => {
   const { pages, end } = await makeJobs();
-  const page = await open({ bypassCSP: true, expected: /status of 404/ }); // axe needs to run its own script
+  const page = await open({ bypassCSP: true, expected: /status of 4(04|10)/ }); // axe needs to run its own script
   const problems = new Problems();
   for (const [name, path] of Object.entries(pages)) {
     await page.goto(path);
