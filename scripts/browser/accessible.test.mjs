@@ -9,7 +9,7 @@ import { abort, run, runSweep, servers, submit, sunspotsFile, waitFor } from "./
 const colours = ["color-contrast", "link-in-text-block"];
 
 async function makePublic(job) {
-  const send = (method, below, more) => fetch(`${servers.dev}/api/v1/jobs/${job.id}/public${below}`, {
+  const send = (method, below, more) => fetch(`${servers.open}/api/v1/jobs/${job.id}/public${below}`, {
     method, headers: { "Content-Type": "application/json" }, body: JSON.stringify({ author: "A. Lovelace", ...more }),
   });
   const { confirmation } = await (await send("POST", "/plan")).json();
@@ -28,7 +28,7 @@ async function makeJobs() {
   const running = await waitFor(await submit("probe", { seconds: "900" }), "EXECUTING");
   const waiting = await submit("gpu");
   const [published, withdrawn] = [await makePublic(completed), await makePublic(await run("probe"))];
-  await fetch(`${servers.dev}/api/v1/jobs/${withdrawn}/public`, { method: "DELETE" });
+  await fetch(`${servers.open}/api/v1/jobs/${withdrawn}/public`, { method: "DELETE" });
   const pages = {
     "public result": `/public/${published}`, "plan of a public result": `/jobs/${published}/public`,
     "withdrawn result": `/public/${withdrawn}`,

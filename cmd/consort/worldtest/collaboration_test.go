@@ -38,12 +38,11 @@ type collaboration struct {
 }
 
 func TestCollaborationPage(t *testing.T) {
-	w := &keycloakWorld{standalone: newCollaborationWorld(t), t: t}
+	testenv.Need(t, "bwrap", "astcrop", "curl")
+	t.Parallel()
+	w := &keycloakWorld{standalone: newStandalone(t, "", ""), t: t}
 	fake := openidtest.New(t)
 	writeFile(t, filepath.Join(w.dir, "openid-secret"), "secret")
-	if err := os.Chmod(filepath.Join(w.dir, "openid-secret"), 0o600); err != nil {
-		t.Fatal(err)
-	}
 
 	groups := map[string][]string{"ada": {"/hess/members"}, "fay": {"/hess/members"}}
 	followCollaborationPage(w, loginProvider{
@@ -54,12 +53,6 @@ func TestCollaborationPage(t *testing.T) {
 		},
 		expel: func(name string) { delete(groups, name) },
 	})
-}
-
-func newCollaborationWorld(t *testing.T) *standalone {
-	testenv.Need(t, "bwrap", "astcrop", "curl")
-	t.Parallel()
-	return newStandalone(t, "", "")
 }
 
 func TestKeycloakForCollaboration(t *testing.T) {
@@ -85,13 +78,9 @@ func followCollaborationPage(w *keycloakWorld, provider loginProvider) {
 	t := w.t
 	c := &collaboration{keycloakWorld: w, provider: provider, sites: []string{"meudon", "heidelberg"}}
 	c.archive = filepath.Join(w.dir, "data/hess")
-	image, err := os.ReadFile(testenv.RepositoryPath("examples/pipeline/m51/m51.fits"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	writeFile(t, c.archive+"/m51.fits", string(image))
+	runProgram(t, "mkdir", "-p", c.archive, filepath.Join(w.dir, "work"))
+	runProgram(t, "cp", testenv.RepositoryPath("examples/pipeline/m51/m51.fits"), c.archive)
 	writeFile(t, filepath.Dir(c.archive)+"/open.fits", "SIMPLE  = open")
-	writeFile(t, filepath.Join(w.dir, "work/.keep"), "")
 
 	page, err := os.ReadFile(testenv.RepositoryPath(collaborationPage))
 	if err != nil {
