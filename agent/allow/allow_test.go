@@ -102,7 +102,7 @@ func TestShow(t *testing.T) {
 	files["data"] = "a\x00b"
 	b := bundle(t, files)
 	var out strings.Builder
-	if err := Show(&out, b); err != nil {
+	if err := Show(&out, b, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{b.Digest, "----- run.sh", "echo 1 \uFFFD[2K\uFFFD hidden",

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"unicode"
@@ -16,8 +17,9 @@ import (
 	"consort/shared/packages"
 )
 
-// Show prints a definition: what it asks for, its text files, and the SHA-256 of the other files.
-func Show(out io.Writer, b *definition.Bundle) error {
+// Show prints a definition: what it asks for, its text files, and the SHA-256 of the other files. Unless all is set,
+// long tables of data are among the others.
+func Show(out io.Writer, b *definition.Bundle, all bool) error {
 	d, w := b.Definition, bufio.NewWriter(out)
 	show := func(text []byte) {
 		for _, r := range string(text) {
@@ -26,6 +28,7 @@ func Show(out io.Writer, b *definition.Bundle) error {
 	}
 	show(fmt.Appendf(nil, "%s %s: %s\ndigest %s\n\n", d.Name, d.Version, d.Title, b.Digest))
 	var hidden []string
+	var tables []definition.File
 	for _, f := range b.Files {
 		if d.Lock != nil && f.Path == packages.LockFile && isPlainLock(b) {
 			continue
@@ -33,6 +36,10 @@ func Show(out io.Writer, b *definition.Bundle) error {
 		data, err := f.Bytes()
 		if err != nil {
 			return err
+		}
+		if !all && isText(data) && looksLikeTable(d, f.Path, data) {
+			tables = append(tables, f)
+			continue
 		}
 		show(fmt.Appendf(nil, "----- %s (%d bytes)\n", f.Path, f.Size))
 		if isText(data) {
@@ -44,6 +51,7 @@ func Show(out io.Writer, b *definition.Bundle) error {
 		}
 	}
 
+	show([]byte(describeTables(tables)))
 	showPackages(w, d.Lock)
 	w.WriteString("This code would run here with the permissions of the agent's account. It asks for:\n")
 	for _, line := range requests(d, hidden) {
@@ -52,17 +60,28 @@ func Show(out io.Writer, b *definition.Bundle) error {
 	return w.Flush()
 }
 
-// ShowChanges prints how a definition differs from a version that the site allows.
-func ShowChanges(out io.Writer, allowed, next *definition.Bundle) error {
+// ShowChanges prints how a definition differs from a version that the site allows. all is as for Show.
+func ShowChanges(out io.Writer, allowed, next *definition.Bundle, all bool) error {
 	before, after := allowed.ByPath(), next.ByPath()
 	if next.Definition.Lock != nil && isPlainLock(next) {
 		delete(before, packages.LockFile)
 		delete(after, packages.LockFile)
 	}
+	tables, err := tablesOf(next)
+	if err != nil {
+		return err
+	}
+	tables = slices.DeleteFunc(tables, func(f definition.File) bool { return all || before[f.Path].SHA256 == f.SHA256 })
+	for _, f := range tables {
+		delete(before, f.Path)
+		delete(after, f.Path)
+	}
+
 	diff, err := filediff.Compare(before, after, nil)
 	if err != nil {
 		return err
 	}
+	diff += describeTables(tables)
 	if changes := packages.Changes(allowed.Definition.Lock, next.Definition.Lock); changes != nil {
 		diff += "Packages:\n" + strings.Join(changes, "\n") + "\n"
 	} else if next.Definition.Lock != nil {
@@ -91,7 +110,8 @@ func requests(d *definition.Definition, hidden []string) []string {
 		describeResources(d.Limits),
 	}
 	for _, path := range hidden { // a shell also runs a script with a NUL byte
-		all = append(all, fmt.Sprintf("the file %s, which is not shown above; it may be a program, so inspect it first",
+		all = append(all, fmt.Sprintf("the file %s, which is not shown above; it may be a program, so inspect it "+
+			"first (--files DIR saves it)",
 			path))
 	}
 	if d.Lock != nil {

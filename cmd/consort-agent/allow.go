@@ -27,7 +27,8 @@ var errNotConfirmed = errors.New("nothing was changed")
 // allowFlags are the flags of "consort-agent allow".
 type allowFlags struct {
 	configFile                        string
-	yes, noSandbox                    bool
+	saveIn                            string
+	yes, noSandbox, all               bool
 	rule                              policy.Rule
 	maxDuration, maxMemory, maxOutput string
 	wait                              time.Duration
@@ -38,10 +39,14 @@ func allowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "allow [NAME[@VERSION]]",
 		Short: "Review a code and allow it at this site",
-		Long: `Download a job definition from the coordinators and show all of its files. After
+		Long: `Download a job definition from the coordinators and show its files. After
 you confirm, the command adds a rule to policy.toml. The rule allows exactly
 these files, identified by a digest that is computed on this machine. A trial job
 then checks that the code's software is available.
+
+Files that are not text, and long files that look like tables of data, are listed
+with their size and SHA-256. --all prints the tables too, and --files saves every
+file, so that you can inspect it before you answer.
 
 A new version needs a new rule, and the command shows what has changed.
 NAME@draft allows the newest draft, and also the same files once they are
@@ -56,7 +61,8 @@ a coordinator.
 
 The jobs run in the site's sandbox if a trial job proves that it works, unless the
 code declares several nodes, a launcher or a container. A rule with --key gets no
-jobs without the sandbox. --no-sandbox gives the jobs this whole account.
+jobs without the sandbox. --no-sandbox gives the jobs this whole account. If the
+policy gives a data directory only to some codes, every rule demands the sandbox.
 
 If this account cannot change the policy, the command prints the rule so that the
 file's owner can add it. A running agent applies a change within seconds.`,
@@ -74,6 +80,8 @@ file's owner can add it. A running agent applies a change within seconds.`,
 	addConfigFlag(cmd, &flags.configFile)
 	f := cmd.Flags()
 	f.BoolVarP(&flags.yes, "yes", "y", false, "do not ask for a confirmation")
+	f.BoolVar(&flags.all, "all", false, "also print the files that look like tables of data")
+	f.StringVar(&flags.saveIn, "files", "", "save all files of the code in the new directory `DIR`")
 	f.StringArrayVar(&flags.rule.Keys, "key", nil, "allow codes or scripts that are signed by the user with this "+
 		"public `KEY`; repeatable")
 	f.BoolVar(&flags.rule.Scripts, "scripts", false, "allow the scripts of the user whose key is given with "+
@@ -133,10 +141,15 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 	}
 
 	out := cmd.OutOrStdout()
-	if err := allow.Show(out, bundle); err != nil {
+	if flags.saveIn != "" {
+		if err := allow.Save(flags.saveIn, bundle); err != nil {
+			return fmt.Errorf("--files: %w", err)
+		}
+	}
+	if err := allow.Show(out, bundle, flags.all); err != nil {
 		return err
 	}
-	showChanges(cmd, site, ref, bundle, flags.rule)
+	showChanges(cmd, site, ref, bundle, flags.rule, flags.all)
 	flags.warn(out, bundle.Definition)
 	warnOfPackages(out, site, bundle.Definition.Lock)
 	if err := flags.confirmAndAdd(cmd, site, text, note); err != nil {
@@ -149,6 +162,9 @@ func (f *allowFlags) allowKeys(cmd *cobra.Command, site agent.Config, ref string
 	if len(f.rule.Keys) == 0 {
 		return errors.New("--scripts needs --key; ask the user for their public key, which they can print with " +
 			`"consort key"`)
+	}
+	if f.all || f.saveIn != "" {
+		return errors.New("--all and --files cannot be used with --key, because such a rule is not about particular files")
 	}
 	f.rule.Definition, f.rule.Drafts = strings.CutSuffix(ref, "@"+ids.NewestDraft)
 	note := f.chooseSandbox(cmd, site, nil)
@@ -178,7 +194,7 @@ func (f *allowFlags) confirmAndAdd(cmd *cobra.Command, site agent.Config, text, 
 }
 
 // showChanges compares a definition and its rule with the newest version that the policy allows, if there is one.
-func showChanges(cmd *cobra.Command, site agent.Config, ref string, next *definition.Bundle, rule policy.Rule) {
+func showChanges(cmd *cobra.Command, site agent.Config, ref string, next *definition.Bundle, rule policy.Rule, all bool) {
 	out := cmd.OutOrStdout()
 	spool, err := definition.NewSpool("")
 	var allowed *definition.Bundle
@@ -188,7 +204,7 @@ func showChanges(cmd *cobra.Command, site agent.Config, ref string, next *defini
 		allowed, old, err = allow.FetchAllowed(cmd.Context(), site, ref, next.Digest, spool)
 	}
 	if err == nil && allowed != nil {
-		err = allow.ShowChanges(out, allowed, next)
+		err = allow.ShowChanges(out, allowed, next, all)
 		rule.Digests, rule.Versions, rule.Drafts = old.Digests, old.Versions, old.Drafts
 		before, _ := allow.Text(*old)
 		if now, _ := allow.Text(rule); now != before {

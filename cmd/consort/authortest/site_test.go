@@ -51,7 +51,7 @@ func TestAdministratorSeesLargeDefinition(t *testing.T) {
 	var shown strings.Builder
 	bundle, err := allow.Fetch(t.Context(), site, "mine", spool)
 	if err == nil {
-		err = allow.Show(&shown, bundle)
+		err = allow.Show(&shown, bundle, false)
 	}
 	if err != nil {
 		t.Fatal(err)
