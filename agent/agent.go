@@ -193,6 +193,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 
 	a.policy = openPolicy(a.cfg.Policy, a.cfg.State, batchSystems[a.cfg.Batch.System].checkPlacement, a.logger)
 	a.policy.capabilities, a.policy.federation, rt.Allow = a.capabilities, rt.ClusterID, a.policy.allowLease
+	rt.AccessHolds = a.policy.accessHolds
 	a.policy.site, a.policy.system = a.cfg.Site, a.cfg.Batch.System
 	a.policy.cfg, a.policy.sandboxAt, a.policy.sandboxProblem = a.cfg, a.sandboxAt, a.sandboxProblem
 

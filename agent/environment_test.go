@@ -53,7 +53,7 @@ func TestCacheOfOwners(t *testing.T) {
 		lease := w.c.Lease(agenttest.Code(`: >answer.txt; cd "$XDG_CACHE_HOME/astropy" && echo x >>table && cat table`))
 		lease.Owner = c[0]
 		got := w.printed(lease)
-		kept, _ := os.ReadFile(filepath.Join(cache, policy.OwnerFolder(c[0]), "astropy", "table"))
+		kept, _ := os.ReadFile(filepath.Join(cache, policy.Access{}.CacheFolder(c[0]), "astropy", "table"))
 		if got != c[1] || string(kept) != c[1] {
 			t.Errorf("owner %q: the code read %q, and the cache has %q; want %q", c[0], got, kept, c[1])
 		}

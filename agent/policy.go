@@ -175,8 +175,8 @@ func (p *policyFile) logReadError() {
 }
 
 // match returns the policy and the number of the rule that allows a request, or why it is refused. If the rule allows
-// a version by its number, match pins the digest of the first request.
-func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
+// a version by its number, match pins the digest of the first request. It sets Request.Pinned.
+func (p *policyFile) match(r *policy.Request) (*policy.Policy, int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now, err := p.current()
@@ -187,7 +187,7 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 	if !r.Draft { // the drafts of a version differ from each other, and from what is published later
 		r.Pinned = p.pins[r.Definition][r.Version]
 	}
-	number, err := now.Match(r)
+	number, err := now.Match(*r)
 	switch {
 	case err != nil && r.Pinned != "" && r.Pinned != r.Digest:
 		p.logger.Error("refused a job", "error", err, "pins", p.pinsFile.path)
@@ -195,7 +195,7 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 	case err != nil:
 		return nil, 0, err
 	case r.Pinned == "" && !r.Draft && now.Allow[number-1].ByVersion():
-		if err := p.pin(r); err != nil {
+		if err := p.pin(*r); err != nil {
 			p.logger.Error("cannot accept a job, because the digest of its definition cannot be pinned (saved in "+
 				"pins.toml, which records the files that this site accepts for each version)", "error", err)
 			return nil, 0, job.ErrUndecided
@@ -230,7 +230,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		size = siteapi.Resources{}.Total()
 	}
 
-	now, number, err := p.match(policy.Request{
+	request := policy.Request{
 		Definition: ruleName(d), Key: p.signer(d, lease), Version: d.Version, Digest: lease.Definition.Digest, Owner: lease.Owner,
 		Draft: ids.IsDraft(lease.Definition.Version),
 		Cores: size.Cores, MemoryBytes: size.MemoryBytes,
@@ -242,12 +242,14 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Blocked: func(rule *policy.Rule) bool {
 			return p.problem(rule.Subject(), PlacementOf(rule), p.cfg.SandboxOf(rule)) != ""
 		},
-	})
+	}
+	now, number, err := p.match(&request)
 	if err != nil {
 		return job.Permission{}, err
 	}
 
 	permission, err := permissionOf(now, d)
+	permission.Access = now.AccessFor(request)
 	rule := &now.Allow[number-1]
 	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), PlacementOf(rule)
 	permission.MaxDuration, permission.Sandbox = rule.MaxDuration.Std(), p.cfg.SandboxOf(rule)
@@ -272,6 +274,13 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 	}
 	p.refusals.allowed(d, permission.Placement)
 	return permission, err
+}
+
+// accessHolds is policy.Policy.Holds for the last policy that could be read.
+func (p *policyFile) accessHolds(access policy.Access) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.policy == nil || p.policy.Holds(access)
 }
 
 // problem returns why a rule gets no jobs at the moment. It is empty if it does.
@@ -300,6 +309,7 @@ func permissionOf(p *policy.Policy, d *definition.Definition) (job.Permission, e
 	return job.Permission{
 		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup, ReadOnly: p.ReadOnlyFolders(),
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
+		Access: p.AccessOf(""), Restrictions: p.Restrictions,
 		Cache: p.Cache, StayRoom: room, Packages: p.Packages, Offer: offer,
 		VariablesOver: func(login map[string]string) map[string]string { return p.VariablesOver(login, names...) },
 	}, err
@@ -313,9 +323,10 @@ type policySummary struct {
 	sandboxes  []batch.Confinement // of each rule
 	urls       []string            // patterns of the URLs that may be fetched
 	data       []string            // URLs of the data folders
-	tags       []string            // words by which users choose sites
-	software   map[string]string   // declared versions by name
-	containers []string            // features
+	restricted []siteapi.Restriction
+	tags       []string          // words by which users choose sites
+	software   map[string]string // declared versions by name
+	containers []string          // features
 	images     siteapi.Images
 	energy     *siteapi.Energy
 	tests      string // see siteapi.PollRequest.Tests
@@ -354,7 +365,7 @@ func (p *policyFile) summary() policySummary {
 	}
 	return policySummary{accepts: accepts, placements: placements, sandboxes: sandboxes, urls: now.Fetch.URLs, tags: now.Tags,
 		data: now.DataURLs(), software: now.Versions(), containers: append(now.Containers(), scriptFeatures(now)...), images: now.Images(),
-		energy: now.Energy.Factors(), tests: p.testsVersion(), packages: now.Packages, installs: p.offer}
+		restricted: now.Restrictions, energy: now.Energy.Factors(), tests: p.testsVersion(), packages: now.Packages, installs: p.offer}
 }
 
 // testsVersion returns a text that changes with the policy, or "" if the site runs no tests. It is not a hash, because a
@@ -385,9 +396,13 @@ func describePolicyError(err error) string {
 	return "the site's policy cannot be read"
 }
 
-// watchPolicy makes the agent report a changed policy at once, instead of after the held poll.
+// watchPolicy makes the agent report a changed policy at once, instead of after the held poll. It also ends
+// the jobs that would see data which the policy has restricted since.
 func (a *Agent) watchPolicy(ctx context.Context) {
 	for a.rest.Sleep(ctx, policyCheckInterval, restingGap) == nil {
 		a.reportPolicy()
+		for _, at := range a.allAttempts() {
+			at.CheckAccess()
+		}
 	}
 }

@@ -181,7 +181,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{}, Unprotected: ready.exposure.String(),
 		Energy: ready.energy, Tests: ready.tests, Suspects: ready.suspects, Start: a.start, Number: a.polls.Add(1),
 		Packages: ready.installs, Environments: ready.environments, OwnerWaits: a.knownOwnerWaits(),
-		Arrays: map[string]*siteapi.ArrayOrder{}, Disk: ready.disk,
+		Arrays: map[string]*siteapi.ArrayOrder{}, Disk: ready.disk, Restricted: ready.restricted,
 	}
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes

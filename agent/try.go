@@ -26,8 +26,12 @@ import (
 	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/packages"
+	"consort/shared/prov"
 	"consort/shared/siteapi"
 )
+
+// tryAuthority begins the IRI of a job that has no provenance, so that its code finds the variable all the same.
+const tryAuthority = "https://try.consort.invalid"
 
 // TryJob is a job that an author runs on this machine, without coordinators.
 type TryJob struct {
@@ -71,7 +75,9 @@ func Try(ctx context.Context, try TryJob) (_ *trial.Tried, err error) {
 		return nil, err
 	}
 	a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (job.Permission, error) {
-		return permissionOf(try.Policy, d)
+		permission, err := permissionOf(try.Policy, d)
+		permission.Access = try.Policy.AccessOf(d.Name)
+		return permission, err
 	}
 
 	lease, err := try.lease(a.rt.Cache)
@@ -135,6 +141,7 @@ func (job *TryJob) lease(cache *staging.Cache) (*siteapi.Lease, error) {
 		Definition:      siteapi.Definition{Name: d.Name, Version: d.Version, Digest: job.Bundle.Digest},
 		RunLimitSeconds: int64(cmp.Or(job.RunLimit, d.Duration.Default.Std()).Seconds()),
 	}
+	l.IRI = prov.JobIRI(tryAuthority, l.Job)
 	for v := range values.All() {
 		if !v.Default {
 			l.Parameters = append(l.Parameters, siteapi.Parameter{Name: v.Name, Values: v.Values})

@@ -83,6 +83,8 @@ type Attempt struct {
 	reportsBare     bool // the end is reported without outputs and logs; see handleRefusal
 	resends         int  // see upload.MaxResends
 
+	stoppedForAccess bool // see stopForAccess
+
 	wake      chan struct{} // a value after a change of the batch job, or a new order
 	confirmed chan struct{} // closed by Confirm
 	confirm   sync.Once

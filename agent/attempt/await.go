@@ -95,6 +95,9 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 			failpoint.Here("agent-after-exit-file")
 			return a.saveEnd(ctx, seen.Record)
 		}
+		if err := a.stopForAccess(); err != nil {
+			return err
+		}
 		if seen.Forgotten && !a.submittedAgain {
 			return a.submitAgain()
 		}

@@ -16,6 +16,7 @@ import (
 	"consort/agent/disk"
 	"consort/agent/journal"
 	"consort/agent/kept"
+	"consort/agent/policy"
 	"consort/agent/slots"
 	"consort/agent/suspect"
 	"consort/shared/siteapi"
@@ -38,6 +39,9 @@ type Runtime struct {
 	Kept      *kept.Folders // nil at a shared site
 	Fragments *FragmentChain
 	Suspects  *suspect.Watch // nil: the site has only one machine
+
+	// AccessHolds is policy.Policy.Holds for the present policy. It does not use the disk.
+	AccessHolds func(policy.Access) bool
 
 	// Submitted gets the answer to each submit: nil, or the error. It may be nil.
 	Submitted func(lease *siteapi.Lease, where batch.Placement, err error)

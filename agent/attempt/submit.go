@@ -79,7 +79,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.unanswered = true // a runner may have taken it
 		return a.cancelWithoutContact()
 	}
-	if errors.Is(err, batch.ErrNoArray) || errors.Is(err, batch.ErrCannotWait) {
+	if errors.Is(err, batch.ErrNoArray) || errors.Is(err, batch.ErrCannotWait) || errors.Is(err, errAccessChanged) {
 		return a.giveBack(ctx, err)
 	}
 	if failed, ok := errors.AsType[*batch.DependencyError](err); ok {
@@ -240,6 +240,10 @@ func (a *Attempt) limitSlotWait(p *launch.Plan) (stop func() bool) {
 func (a *Attempt) submitInTurn(ctx context.Context, waiting func(reason string)) error {
 	if err := a.awaitSlot(ctx, &a.record().Plan); err != nil {
 		return err
+	}
+
+	if a.hasOldAccess() { // the preparation can take hours
+		return errAccessChanged
 	}
 
 	if s := a.job.Slot.State(); s.Predecessor != nil {

@@ -63,6 +63,8 @@ type Spec struct {
 	Caches string `json:",omitempty"`
 
 	DataFolders []string // with the site's data and software, absolute; a sandbox protects them, or links to them
+	// ClosedFolders have data that is only for other codes. A sandbox hides them, even in one of DataFolders.
+	ClosedFolders []string `json:",omitempty"`
 	// CacheDir is the cache folder of the job's owner, absolute and without links; may be empty. Its parent is one of
 	// DataFolders. A sandbox makes it writable, and hides the folders next to it.
 	CacheDir string

@@ -2,7 +2,9 @@ package doctor
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/agent"
 	"consort/agent/policy"
@@ -20,8 +22,38 @@ func dataFolders(site agent.Config) []policy.Data {
 
 // checkData checks the data folders on this machine.
 func checkData(site agent.Config) (all []Result) {
-	for _, d := range dataFolders(site) {
+	p, err := policy.Load(site.Policy)
+	if err != nil {
+		return nil
+	}
+	for _, d := range p.Data {
 		all = append(all, checkDataFolder(d, site.PrivatePaths()))
+		all = append(all, checkReaders(p, d)...)
+	}
+	return all
+}
+
+// checkReaders finds the codes that a table is meant for, and that do not get its folder.
+func checkReaders(p *policy.Policy, d policy.Data) (all []Result) {
+	const check = "data"
+	folder, err := filepath.EvalSymlinks(d.Path)
+	if err != nil {
+		return nil // checkDataFolder reports it
+	}
+	const fix = "move the directory, or give both tables the same definitions"
+	if !d.IsRestricted() && p.AccessOf("").IsClosed(folder) {
+		return []Result{problem(check, d.Path+" is not open to all codes, because another [[data]] table restricts it", fix)}
+	}
+
+	for _, name := range d.Definitions {
+		isForCode := func(rule policy.Rule) bool { return rule.Definition == name }
+		if p.AccessOf(name).IsClosed(folder) {
+			all = append(all, problem(check, fmt.Sprintf("%s does not get %s, because another [[data]] table gives it "+
+				"only to other codes", name, d.Path), fix))
+		} else if !slices.ContainsFunc(p.Allow, isForCode) {
+			all = append(all, problem(check, fmt.Sprintf("%s does not get %s, because no rule names this code", name, d.Path),
+				"run: consort-agent allow "+name))
+		}
 	}
 	return all
 }
@@ -43,8 +75,11 @@ func checkDataFolder(d policy.Data, private []string) Result {
 	}
 
 	detail := d.URL + " is in " + d.Path
-	if staging.CanChange(d.Path) {
-		detail += "; this account can change it, so jobs without a sandbox may get copies instead of symbolic links"
+	if d.IsRestricted() {
+		detail += ", only for " + strings.Join(d.Definitions, ", ") + "; so all rules demand the sandbox"
+	} else if staging.CanChange(d.Path) {
+		detail += "; this account can change it, so jobs without a sandbox may get copies instead of symbolic links, and " +
+			"cannot take a directory as an input"
 	}
 	return ok(check, detail)
 }

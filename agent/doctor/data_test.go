@@ -46,3 +46,28 @@ func TestDataOnNodes(t *testing.T) {
 		os.Remove(folder)
 	}
 }
+
+func TestRestrictedFolders(t *testing.T) {
+	parent := t.TempDir()
+	child := filepath.Join(parent, "child")
+	if err := os.Mkdir(child, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	const table = "[[data]]\nurl = 'https://%s.org/'\npath = %q\n%s\n"
+	text := "format = 1\n" + fmt.Sprintf(table, "a", parent, "definitions = ['cutout']") +
+		fmt.Sprintf(table, "b", child, "") + fmt.Sprintf(table, "c", child, "definitions = ['detect']")
+	site := agent.Config{Policy: policyWithData(t, parent), State: t.TempDir(), Work: t.TempDir()}
+	if err := os.WriteFile(site.Policy, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	got := fmt.Sprint(checkData(site))
+	for _, want := range []string{
+		"only for cutout; so all rules demand the sandbox", "cutout does not get " + parent + ", because no rule names",
+		child + " is not open to all codes", "detect does not get " + child + ", because another",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in %s", want, got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -12,22 +13,27 @@ import (
 type Data struct {
 	URL  string `toml:"url"`  // see siteapi.ParseDataURL
 	Path string `toml:"path"` // absolute, and the same on the compute nodes
+
+	// Definitions are the only codes that get the folder; missing: all do. See restricted.go.
+	Definitions []string `toml:"definitions,omitempty"`
 }
 
-// FindData returns the data folder for a URL, and the name that the file has there if it exists. Among several
-// folders, the one with the longest URL is used.
+// FindData returns the data folder for a URL, and the name that the file or directory has there if it exists. Among
+// several folders, the one with the longest URL is used.
 func FindData(all []Data, address string) (folder, name string, found bool) {
 	u, err := siteapi.ParseURL(address)
 	if err != nil {
 		return "", "", false
 	}
+	shortest := 0
 	for _, d := range all {
 		pattern, err := siteapi.ParseDataURL(d.URL)
 		if err != nil {
 			continue
 		}
-		if rest, ok := pattern.FileName(u); ok && (!found || len(rest) < len(name)) {
-			folder, name, found = d.Path, rest, true
+		rest, ok := pattern.FileName(u)
+		if length := len(path.Clean("/" + rest)); ok && (!found || length < shortest) {
+			folder, name, found, shortest = d.Path, rest, true, length
 		}
 	}
 	return folder, name, found
@@ -81,9 +87,9 @@ func dataProblems(data []Data) []problem {
 }
 
 // mountProblems checks the path of a folder that containers get. Colons and commas separate their mounts.
-func mountProblems(key, path string) []problem {
-	if !filepath.IsAbs(path) || strings.ContainsAny(path, ":,\x00") {
-		return []problem{{key, fmt.Sprintf("%q is not an absolute path without colons and commas", path)}}
+func mountProblems(key, dir string) []problem {
+	if !filepath.IsAbs(dir) || strings.ContainsAny(dir, ":,\x00") {
+		return []problem{{key, fmt.Sprintf("%q is not an absolute path without colons and commas", dir)}}
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-var testData = []Data{{"https://a.org/pub/", "/pub"}, {"https://a.org/pub/raw/", "/raw"}}
+var testData = []Data{{URL: "https://a.org/pub/", Path: "/pub"}, {URL: "https://a.org/pub/raw/", Path: "/raw"}}
 
 // dataPaths has the path for each URL; it is empty if the URL is not in a data folder.
 var dataPaths = map[string]string{
@@ -20,7 +20,10 @@ var dataPaths = map[string]string{
 	"https://a.org/pub%2Fx":            "",
 	"https://a.org/pub//etc/passwd":    "",
 	"https://a.org/pub/x%00":           "",
-	"https://a.org/pub/":               "",
+	"https://a.org/pub/":               "/pub",
+	"https://a.org/pub/x/":             "/pub/x",
+	"https://a.org/pub/raw":            "/raw",
+	"https://a.org/pub//":              "",
 	"https://a.org/pub/x?cutout":       "",
 	"https://a.org/public/x":           "",
 	"http://a.org/pub/x":               "",

@@ -55,6 +55,9 @@ type Policy struct {
 
 	Ignored  config.Errors `toml:"-"` // unknown tables that do not stop an agent; see config.SplitIgnored
 	Warnings []string      `toml:"-"` // about values that may not be meant as they are read
+
+	// Restrictions have the URLs that lead into restricted data folders. Links inside the folders are not searched.
+	Restrictions []siteapi.Restriction `toml:"-"`
 }
 
 // Rule allows one definition, or what some keys have signed. A request must satisfy every clause of at least one rule.
@@ -72,6 +75,7 @@ type Rule struct {
 	MaxOutput   config.Size     `toml:"max_output,omitempty"`   // of all outputs of an attempt; 0: no limit
 
 	// Sandbox demands or forbids the sandbox. nil: a rule with keys demands it, and others have the batch system's default.
+	// Parse sets it for all rules of a policy with restricted data.
 	Sandbox *bool `toml:"sandbox,omitempty"`
 
 	// Where and on whose account the batch system runs the jobs; empty: its defaults.
@@ -104,7 +108,7 @@ type Request struct {
 type Refusal struct {
 	Rule int // number of the rule in the file, from 1; 0: no rule is for the definition
 	// Clause is the key of the clause: definition, keys, drafts, digest, version, owners, max_cores, max_memory,
-	// max_duration, max_output, sandbox, fetch.urls or tests.
+	// max_duration, max_output, sandbox, fetch.urls, data.definitions or tests.
 	Clause string
 	Why    string // for people
 }
@@ -155,9 +159,11 @@ func Parse(file string, text []byte) (*Policy, error) {
 		}
 		return errs
 	}
-	if err := locate(append(p.problems(), p.emptyLimits(where)...)).Err(); err != nil {
+	if err := locate(slices.Concat(p.problems(), p.emptyLimits(where), p.restrictionProblems(where))).Err(); err != nil {
 		return nil, err
 	}
+	p.demandSandbox()
+	p.Restrictions = p.findRestrictions()
 	for _, e := range locate(p.unexpanded()) {
 		p.Warnings = append(p.Warnings, e.Error())
 	}
@@ -202,10 +208,7 @@ func (p *Policy) Match(r Request) (int, error) {
 		return 0, &Refusal{Clause: "tests", Why: "the site does not run test jobs"}
 	}
 	for _, text := range r.URLs {
-		if _, _, found := FindData(p.Data, text); found {
-			continue
-		}
-		if err := p.Fetch.allows(text); err != nil {
+		if err := p.allowsURL(r, text); err != nil {
 			return 0, err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"net/url"
 	"time"
 
 	"consort/shared/config"
@@ -22,11 +23,7 @@ type Fetch struct {
 const DefaultMaxFetch = 10 * config.GiB
 
 // allows returns nil if a URL may be fetched, or a *Refusal.
-func (f *Fetch) allows(text string) error {
-	u, err := siteapi.ParseURL(text)
-	if err != nil {
-		return &Refusal{Clause: "fetch.urls", Why: err.Error()}
-	}
+func (f *Fetch) allows(u *url.URL) error {
 	if !siteapi.URLAllowed(f.URLs, u) {
 		return &Refusal{Clause: "fetch.urls",
 			Why: fmt.Sprintf("%s does not match any allowed URL", prov.PublicURL(u.String()))}
@@ -73,9 +70,9 @@ type Cache struct {
 
 var notInFolderName = lazyregexp.New(`[^A-Za-z0-9]+`)
 
-// OwnerFolder returns the name of an owner's folder in the cache. The hash keeps apart owners whose names differ only
+// ownerFolder returns the name of an owner's folder in the cache. The hash keeps apart owners whose names differ only
 // in case or in characters that are left out.
-func OwnerFolder(owner string) string {
+func ownerFolder(owner string) string {
 	sum := sha256.Sum256([]byte(owner))
 	return fmt.Sprintf("%.32s_%x", notInFolderName.ReplaceAllString(owner, "_"), sum[:12])
 }

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -78,6 +79,8 @@ func (s *Sandbox) viewOf(spec batch.Spec) (v view, err error) {
 	}
 	v.showData(slices.DeleteFunc(data, func(dir string) bool { return !isHidden(dir) }))
 
+	v.hideClosed(spec)
+
 	if !spec.Isolate {
 		s.restoreLinks(&v, filepath.Dir(spec.WorkDir))
 	}
@@ -94,6 +97,42 @@ func (s *Sandbox) viewOf(spec batch.Spec) (v view, err error) {
 // showData mounts data folders. A compute node may lack one that only other jobs need.
 func (v *view) showData(dirs []string) {
 	v.call("show", append([]string{"--ro-bind"}, slices.Compact(slices.Sorted(slices.Values(dirs)))...)...)
+}
+
+// hideClosed empties the folders that only other codes get. It follows all mounts that could show them.
+func (v *view) hideClosed(spec batch.Spec) {
+	depth := func(dir string) int {
+		target, _ := realPath(dir)
+		return len(cmp.Or(target, dir))
+	}
+	parentsFirst := func(a, b string) int { return depth(a) - depth(b) } // a covered mount cannot be sealed
+	for _, dir := range slices.SortedFunc(slices.Values(spec.ClosedFolders), parentsFirst) {
+		v.call("hide_again", dir)
+	}
+	if !spec.Isolate {
+		return
+	}
+
+	// An isolated job has no links of the machine, so a data folder whose path has one is mounted a second time.
+	for _, dir := range spec.DataFolders {
+		target, err := realPath(dir)
+		if err != nil || target == dir || covers(systemFolders, dir) {
+			continue
+		}
+		for _, closed := range outermost(realPaths(spec.ClosedFolders)) {
+			if within(closed, target) {
+				v.empty(dir)
+			} else if name, err := filepath.Rel(target, closed); err == nil && filepath.IsLocal(name) {
+				v.empty(filepath.Join(dir, name))
+			}
+		}
+	}
+}
+
+// empty hides a folder at exactly this path, without following its links.
+func (v *view) empty(dir string) {
+	v.call("add", "--tmpfs", dir)
+	v.call("seal", dir)
 }
 
 // hiddenPaths returns the files and folders that no job sees.

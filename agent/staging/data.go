@@ -63,6 +63,17 @@ func OpenData(folder *os.Root, name string) (*os.File, error) {
 	return f, nil
 }
 
+// FindDataDirectory returns the path without links of a directory in a data folder. It follows links that end in the
+// folder.
+func FindDataDirectory(folder *os.Root, name string) (path string, found bool) {
+	path, err := filepath.EvalSymlinks(filepath.Join(folder.Name(), name))
+	if err != nil || !isWithin(folder.Name(), path) {
+		return "", false
+	}
+	info, err := os.Stat(path)
+	return path, err == nil && info.IsDir()
+}
+
 // CanChange reports whether this account can write to a file or folder, or can make it writable.
 func CanChange(path string) bool {
 	var disk unix.Statfs_t

@@ -59,6 +59,8 @@ type Rules struct {
 	URLs     []string // patterns of allowed URLs, also for redirects; see siteapi.CheckURLPattern
 	MaxBytes int64    // bytes
 
+	Restrictions []siteapi.Restriction // URLs that are never allowed
+
 	Credential *siteapi.Credential // nil: none
 	Owner      string              // of the job; see isPersonal
 	AfterLogin bool                // a DataLink answer that was fetched with a credential names the file
@@ -202,7 +204,7 @@ func checkResponse(resp *http.Response, most int64, isConditional bool) error {
 
 // check returns an error if a URL must not be fetched.
 func (r *Rules) check(u *url.URL) error {
-	if !siteapi.URLAllowed(r.URLs, u) {
+	if !siteapi.URLAllowed(r.URLs, u) || siteapi.IsRestricted(r.Restrictions, u) {
 		return fmt.Errorf("%w: %s", ErrNotAllowed, prov.PublicURL(u.String()))
 	}
 	return nil

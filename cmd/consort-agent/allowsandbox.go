@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"consort/agent"
+	"consort/agent/allow"
 	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/shared/definition"
@@ -17,6 +19,9 @@ import (
 // nil for a rule that trusts keys.
 func (f *allowFlags) chooseSandbox(cmd *cobra.Command, site agent.Config, code *definition.Definition) (note string) {
 	const outside = "Its jobs can read and change everything that this account can, including the files of other jobs."
+	if p, err := policy.Load(site.Policy); err == nil && p.HasRestrictedData() {
+		return f.demandSandbox(cmd, site, p, code)
+	}
 	if site.IsPersonal() {
 		return ""
 	}
@@ -47,6 +52,23 @@ func (f *allowFlags) chooseSandbox(cmd *cobra.Command, site agent.Config, code *
 	}
 	return fmt.Sprintf("Warning: this rule does not demand the sandbox, because that is not proved yet (%v). %s\n"+
 		`To use the sandbox, run "consort-agent doctor" first.`, err, outside)
+}
+
+// demandSandbox is chooseSandbox for a policy with restricted data.
+func (f *allowFlags) demandSandbox(cmd *cobra.Command, site agent.Config, p *policy.Policy, code *definition.Definition) string {
+	f.rule.Sandbox = new(!f.noSandbox)
+	if f.noSandbox {
+		return "" // the policy refuses this rule, and says why
+	}
+
+	note := "Its jobs run only in the sandbox, because the policy gives some data only to certain codes."
+	if need := declaredNeed(site, code); need != "" {
+		note += " The code declares " + need + ", and the sandbox cannot use several nodes, srun or Podman."
+	}
+	if err := f.trySandbox(cmd, site); errors.Is(err, agent.ErrNoSandbox) {
+		note += fmt.Sprintf("\nWarning: this rule gets no jobs, because %v.\nTo correct that, %s.", err, agent.SandboxAdvice)
+	}
+	return strings.TrimSpace(note + "\n" + allow.DescribeData(p, &f.rule))
 }
 
 // trySandbox returns nil if the sandbox works where the jobs of the rule run.

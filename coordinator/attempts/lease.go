@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/prov"
 	"consort/shared/script"
 	"consort/shared/siteapi"
 )
@@ -65,6 +66,8 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 			return err
 		}
 		lease = s.makeLease(j, a, spec, d)
+		_, authority := v.Cluster()
+		lease.IRI = prov.JobIRI(authority, j.Id)
 		returns, err := v.ReturnsBefore(ref.Job, ref.Epoch)
 		if err != nil {
 			return err

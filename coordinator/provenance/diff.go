@@ -163,6 +163,8 @@ func (s *Service) newDiffSide(v *state.View, stored *storedJob) (*diffSide, erro
 		case in.isMember: // the SHA-256 of its folder covers it
 		case in.hidden:
 			side.hide(SectionInput, in.role, hiddenValue)
+		case in.info.Unhashed:
+			side.hide(SectionInput, in.role, in.info.URL+" (not hashed)")
 		case in.info.SHA256 == "": // of a URL that no site has fetched
 			side.hide(SectionInput, in.role, unknownValue)
 		default:

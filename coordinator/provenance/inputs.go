@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/prov"
+	"consort/shared/siteapi"
 	"consort/shared/study"
 )
 
@@ -56,7 +57,7 @@ func readInputs(v *state.View, job *state.Job) ([]jobInput, error) {
 		if in.Source == command.Input_PARAMETERS {
 			continue
 		}
-		sha, size := in.Sha256, in.Size
+		sha, size, isUnhashed := in.Sha256, in.Size, false
 		if in.Source == command.Input_URL && sha == "" {
 			if fetched == nil {
 				if fetched, err = readFetchedFiles(v, job); err != nil {
@@ -65,12 +66,13 @@ func readInputs(v *state.View, job *state.Job) ([]jobInput, error) {
 			}
 			if n := inputsOfRole[in.Name]; n < len(fetched[in.Name]) {
 				sha, size = fetched[in.Name][n].Sha256, fetched[in.Name][n].Bytes
+				isUnhashed = fetched[in.Name][n].Protocol == siteapi.ProtocolDirectory
 			}
 		}
 		inputsOfRole[in.Name]++
-		inputs = append(inputs, jobInput{
-			local: inputEntity(in, sha), role: in.Name, info: inputInfo(in, sha, size), isOfSweep: in.Gathering != nil,
-		})
+		info := inputInfo(in, sha, size)
+		info.Unhashed = isUnhashed
+		inputs = append(inputs, jobInput{local: inputEntity(in, sha), role: in.Name, info: info, isOfSweep: in.Gathering != nil})
 	}
 
 	for _, x := range spec.Externals {

@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/prov"
+	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
 
@@ -263,7 +264,7 @@ func addTransfers(facts *prov.Job, a *state.Attempt) {
 		transfer := prov.Transfer{
 			N: len(facts.Transfers) + 1, Epoch: a.Epoch, Direction: prov.TransferIn, Role: t.Name,
 			Protocol: t.Protocol, Bytes: t.Bytes, Files: t.Files, SHA256: t.Sha256, Started: state.Time(t.StartUs),
-			Ended: state.Time(t.EndUs),
+			Ended: state.Time(t.EndUs), InPlace: t.Protocol == siteapi.ProtocolDirectory,
 		}
 		if t.Out {
 			transfer.Direction = prov.TransferOut

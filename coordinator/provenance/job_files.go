@@ -30,11 +30,15 @@ func addFetchedContent(facts *prov.Job) {
 		}
 		for _, t := range facts.Transfers {
 			if t.Direction != prov.TransferIn || t.Role != in.Role || t.Index != inputsOfRole[in.Role] ||
-				t.SHA256 == "" {
+				t.SHA256 == "" && !t.InPlace {
 				continue
 			}
 			size := t.Bytes
 			in.SHA256, in.Size = t.SHA256, &size
+			in.Unhashed, in.Collection = t.InPlace, t.InPlace
+			if t.InPlace {
+				in.Size = nil
+			}
 			if isCommitted(facts, t.Epoch) {
 				break
 			}

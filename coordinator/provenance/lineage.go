@@ -63,6 +63,7 @@ type FileInfo struct {
 	Size            int64
 	MediaType, Name string
 	Collection      bool
+	Unhashed        bool // as in prov.Input
 	// A result has Job and Result. The Result of a member of a collection is "<collection>/<path>". Any other file has
 	// Upload or URL.
 	Job, Result, Upload, URL string

@@ -45,6 +45,7 @@ func (r *Report) addRemark(what, detail string) {
 type evidence struct {
 	*storedJob
 	cluster      string
+	unhashed     []string              // the roles of inputs with FileInfo.Unhashed
 	parts        []*state.ManifestPart // of the committed attempt
 	fragments    []*siteFragment
 	retractions  []retractionNote
@@ -89,6 +90,9 @@ func (s *Service) Verify(ctx context.Context, p auth.Principal, job string) (*Re
 	}
 	if err := s.checkProject(ctx, p, r, e.job); err != nil {
 		return nil, err
+	}
+	for _, input := range e.unhashed {
+		r.addRemark("input "+input, "not verified: it is a directory that was read at the site, and was not hashed")
 	}
 	for _, n := range e.retractions {
 		r.addRemark(n.what, n.text)
@@ -163,6 +167,9 @@ func (s *Service) readEvidence(v *state.View, p auth.Principal, id string) (*evi
 	for _, in := range inputs {
 		if in.hidden {
 			e.hidden[in.local] = true
+		}
+		if in.info.Unhashed {
+			e.unhashed = append(e.unhashed, in.role)
 		}
 	}
 

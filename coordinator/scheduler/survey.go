@@ -9,7 +9,6 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/ids"
-	"consort/shared/siteapi"
 )
 
 const (
@@ -56,7 +55,7 @@ func (s *Scheduler) currentSurvey() *survey {
 
 	s.survey = &survey{sites: s.OnlineSites(), made: time.Now(), versions: versions, answers: map[question]any{}}
 	for _, site := range s.survey.sites {
-		s.survey.urls.Add(&siteapi.PollRequest{URLs: site.Poll.URLs, Data: site.Poll.Data})
+		s.survey.urls.AddURLs(site.Poll)
 	}
 	return s.survey
 }

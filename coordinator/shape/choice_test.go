@@ -93,6 +93,7 @@ func TestSameAnswers(t *testing.T) {
 		"total":        func(p *siteapi.PollRequest) { p.Total.GPUs = 4 },
 		"tags":         func(p *siteapi.PollRequest) { p.Tags = []string{"gpu"} },
 		"Data":         func(p *siteapi.PollRequest) { p.Data = []string{"https://a.org/"} },
+		"Restricted":   func(p *siteapi.PollRequest) { p.Restricted = make([]siteapi.Restriction, 1) },
 		"URLs":         func(p *siteapi.PollRequest) { p.URLs = []string{"https://*/"} },
 		"software":     func(p *siteapi.PollRequest) { p.Software = map[string]string{"astropy": "6"} },
 		"capabilities": func(p *siteapi.PollRequest) { p.Capabilities.Features = nil },

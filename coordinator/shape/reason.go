@@ -42,7 +42,8 @@ const (
 	RuleSandbox   Rule = "sandbox" // the job needs what does not work in the sandbox
 	RuleSoftware  Rule = "software"
 	RulePackages  Rule = "packages"
-	RuleURL       Rule = "url" // the site may not fetch an input
+	RuleURL       Rule = "url"  // the site may not fetch an input
+	RuleData      Rule = "data" // the site gives an input only to other codes
 	RuleSlots     Rule = "slots"
 
 	RuleCredential Rule = "credential" // the site may not have a credential that an input needs
@@ -104,7 +105,7 @@ func seconds(n int64) string { return config.Duration(time.Duration(n) * time.Se
 func (r *Reason) Text() string {
 	need, limit := r.Values()
 	switch r.Rule {
-	case RuleProblem, RuleBudget, RulePackages, RuleTrust:
+	case RuleProblem, RuleBudget, RulePackages, RuleTrust, RuleData:
 		return usertext.Clip(r.what, maxProblem)
 	case RuleDrain:
 		return "it is not accepting new jobs at the moment"

@@ -21,7 +21,7 @@ type Rules struct {
 	allOwners bool                      // each owner counts
 	allLimits bool                      // each run limit counts
 	patterns  map[string]bool           // of URLs
-	byHost    map[string][]knownPattern // by scheme and host
+	byHost    map[string][]knownPattern // a restriction covers both schemes
 }
 
 type knownPattern struct {
@@ -33,6 +33,9 @@ func (p *knownPattern) matches(u *url.URL) bool {
 	if strings.HasPrefix(p.text, dataPrefix) {
 		_, ok := p.parsed.FileName(u)
 		return ok
+	}
+	if strings.HasPrefix(p.text, restrictedPrefix) {
+		return p.parsed.Covers(u)
 	}
 	return p.parsed.Matches(u)
 }
@@ -78,11 +81,19 @@ func (r *Rules) Add(p *siteapi.PollRequest) (changed bool) {
 	for owner := range owners {
 		changed = r.addOwner(owner) || changed
 	}
+	return r.AddURLs(p) || changed
+}
+
+// AddURLs is the part of Add that is about inputs by URL.
+func (r *Rules) AddURLs(p *siteapi.PollRequest) (changed bool) {
 	for _, pattern := range p.URLs[:min(len(p.URLs), siteapi.MaxURLPatterns)] {
 		changed = r.addPattern(pattern) || changed
 	}
 	for _, address := range p.Data[:min(len(p.Data), siteapi.MaxURLPatterns)] {
 		changed = r.addPattern(dataPrefix+address) || changed
+	}
+	for _, restriction := range p.Restricted[:min(len(p.Restricted), siteapi.MaxURLPatterns)] {
+		changed = r.addPattern(restrictedPrefix+restriction.URL) || changed
 	}
 	return changed
 }
@@ -118,7 +129,7 @@ func (r *Rules) addPattern(text string) bool {
 	if r.patterns[text] {
 		return false
 	}
-	parsed, err := siteapi.ParseURLPattern(strings.TrimPrefix(text, dataPrefix))
+	parsed, err := siteapi.ParseURLPattern(strings.TrimPrefix(strings.TrimPrefix(text, dataPrefix), restrictedPrefix))
 	if err != nil {
 		return false
 	}
@@ -126,12 +137,9 @@ func (r *Rules) addPattern(text string) bool {
 		r.patterns, r.byHost = map[string]bool{}, map[string][]knownPattern{}
 	}
 	r.patterns[text] = true
-	key := hostKey(parsed.Scheme, parsed.Host)
-	r.byHost[key] = append(r.byHost[key], knownPattern{text: text, parsed: parsed})
+	r.byHost[parsed.Host] = append(r.byHost[parsed.Host], knownPattern{text: text, parsed: parsed})
 	return true
 }
-
-func hostKey(scheme, host string) string { return scheme + "://" + host }
 
 // Shape returns the shape of a job.
 func (r *Rules) Shape(n *Needs) Shape {
@@ -163,6 +171,9 @@ func (r *Rules) matches(urls []string) string {
 		var line []string
 		if u, err := siteapi.ParseURL(text); err == nil {
 			line = append(r.matching(u, u.Host), r.matching(u, siteapi.AnyHost)...)
+			if strings.HasSuffix(u.Path, "/") {
+				line = append(line, directoryMark)
+			}
 		}
 		slices.Sort(line)
 		lines = append(lines, strings.Join(line, "\t"))
@@ -173,7 +184,7 @@ func (r *Rules) matches(urls []string) string {
 // matching returns the patterns with this host that match u.
 func (r *Rules) matching(u *url.URL, host string) []string {
 	var found []string
-	for _, p := range r.byHost[hostKey(u.Scheme, host)] {
+	for _, p := range r.byHost[host] {
 		if p.matches(u) {
 			found = append(found, p.text)
 		}
@@ -188,5 +199,6 @@ func SameAnswers(a, b *siteapi.PollRequest) bool {
 		slices.Equal(a.URLs, b.URLs) && slices.Equal(a.Data, b.Data) && maps.Equal(a.Software, b.Software) &&
 		maps.Equal(a.Images, b.Images) && reflect.DeepEqual(a.Capabilities, b.Capabilities) &&
 		reflect.DeepEqual(a.Accepts, b.Accepts) && a.Unprotected == b.Unprotected &&
+		reflect.DeepEqual(a.Restricted, b.Restricted) &&
 		reflect.DeepEqual(a.Packages, b.Packages) && slices.Equal(a.Environments, b.Environments)
 }

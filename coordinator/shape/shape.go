@@ -76,7 +76,7 @@ func (n *Needs) Refusals(sites []Site) []*Reason {
 	if len(n.urls) > 0 {
 		var rules Rules
 		for i := range sites {
-			rules.Add(&siteapi.PollRequest{URLs: sites[i].Poll.URLs, Data: sites[i].Poll.Data})
+			rules.AddURLs(sites[i].Poll)
 		}
 		for i := range n.urls {
 			matches[i] = rules.matches(n.urls[i : i+1])
@@ -163,6 +163,9 @@ func (s *Shape) check(site *Site) Reason {
 	}
 	if inside, outside := p.Images.Conflict(eachLine(needs.software)); inside != "" {
 		return Reason{Rule: RuleFeature, what: inside + " together with " + outside + ", which is not in the same container"}
+	}
+	if r := s.checkRestrictions(p); r.Rule != "" {
+		return r
 	}
 	if !canGet(s.urls, p) {
 		return Reason{Rule: RuleURL}

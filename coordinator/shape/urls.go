@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -11,14 +12,24 @@ import (
 // same text as a pattern for fetching.
 const dataPrefix = "data:"
 
+// directoryMark is among the patterns of a URL that ends in "/".
+const directoryMark = "directory"
+
 // canGet reports whether a site has or may fetch each input by URL. urls is like Shape.urls.
 func canGet(urls string, p *siteapi.PollRequest) bool {
 	for matching := range eachLine(urls) {
-		if !hasPattern(matching, "", p.URLs) && !hasPattern(matching, dataPrefix, p.Data) {
+		mayFetch := hasPattern(matching, "", p.URLs) && restrictionsOn(matching, p) == nil
+		if !mayFetch && !mayHave(matching, p) {
 			return false
 		}
 	}
 	return true
+}
+
+// mayHave reports whether a site looks for an input, which is a line of Shape.urls, in its data folders.
+func mayHave(matching string, p *siteapi.PollRequest) bool {
+	isDirectory := hasPattern(matching, "", []string{directoryMark})
+	return hasPattern(matching, dataPrefix, p.Data) && (!isDirectory || p.Level() >= definition.LevelNextRelease)
 }
 
 // hasPattern reports whether a line of Shape.urls has one of a site's patterns, with a prefix.
@@ -40,7 +51,7 @@ func (s *Shape) DataAt(site *Site) (n int) {
 		return 0
 	}
 	for matching := range eachLine(s.urls) {
-		if hasPattern(matching, dataPrefix, site.Poll.Data) {
+		if mayHave(matching, site.Poll) {
 			n++
 		}
 	}
@@ -53,7 +64,7 @@ func (n *Needs) DataAt(site *Site) int {
 		return 0
 	}
 	var rules Rules
-	rules.Add(&siteapi.PollRequest{Data: site.Poll.Data})
+	rules.AddURLs(&siteapi.PollRequest{Data: site.Poll.Data})
 	s := rules.Shape(n)
 	return s.DataAt(site)
 }

@@ -60,7 +60,7 @@ func (s *Service) LimitPersonal(ctx context.Context, p auth.Principal, limit int
 // a tag, which OwnTags then checks.
 func TrimPersonal(site string, r *siteapi.PollRequest) error {
 	const maxRules, maxPatterns = 200, 50 // the queue of all users distinguishes jobs by them
-	if len(r.Accepts) > maxRules || len(r.URLs)+len(r.Data) > maxPatterns {
+	if len(r.Accepts) > maxRules || len(r.URLs)+len(r.Data)+len(r.Restricted) > maxPatterns {
 		return fmt.Errorf("%w: the policy of a personal site can have at most %d rules and %d URL patterns",
 			ErrInvalid, maxRules, maxPatterns)
 	}

@@ -198,7 +198,7 @@ func (b *builder) addStagedCopy(id QName, t *Transfer, copied map[QName]bool) {
 		b.addRelation(Usage, id, s.entity)
 		site := b.siteOf(t.Epoch)
 		replica := ReplicaID(b.job.ID, s.role, s.number, site)
-		if t.Failed || site == "" || copied[replica] {
+		if t.Failed || t.InPlace || site == "" || copied[replica] {
 			return
 		}
 		copied[replica] = true

@@ -120,6 +120,9 @@ func (b *builder) addInputFile(in *Input, id QName) {
 	if in.URL != "" {
 		l.add(nameLocation, AnyURI(PublicURL(in.URL)))
 	}
+	if in.Unhashed {
+		l.addText(voprovTerm("comment"), UnhashedNote)
+	}
 	if in.Collection {
 		b.addFileEntity(id, l, in.MediaType, in.SHA256, in.Size)
 	} else {

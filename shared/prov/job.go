@@ -186,6 +186,8 @@ type Input struct {
 	MediaType string `json:"media_type,omitempty"`
 	// Collection is set for a folder or a collection. SHA256 is then that of the list of its files.
 	Collection bool `json:"collection,omitempty"`
+	// Unhashed is set for a directory that the job has read at its site. Only its URL is known.
+	Unhashed bool `json:"unhashed,omitempty"`
 	// Upload is the id of an uploaded file, Name the file name it came with.
 	Upload string `json:"upload,omitempty"`
 	Name   string `json:"name,omitempty"`
@@ -210,6 +212,9 @@ type Input struct {
 	Retracted *Retraction  `json:"retracted,omitempty"`
 	Withdrawn []Retraction `json:"withdrawn,omitempty"`
 }
+
+// UnhashedNote is what documents say about an input with Unhashed.
+const UnhashedNote = "A directory that was read at the site. It was not hashed, so its content is not recorded."
 
 // Retraction records that a user declared a file unreliable. If Withdrawn is set, the file counts as reliable again.
 type Retraction struct {
@@ -289,6 +294,8 @@ type Transfer struct {
 	SHA256  string    `json:"sha256,omitempty"`
 	Started time.Time `json:"started,omitzero"`
 	Ended   time.Time `json:"ended,omitzero"`
+	// InPlace means that the job has read the input where it was, so there is no copy.
+	InPlace bool `json:"in_place,omitempty"`
 	// Failed means that nothing useful arrived.
 	Failed bool `json:"failed,omitempty"`
 }

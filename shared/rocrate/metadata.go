@@ -450,7 +450,13 @@ func (p *plan) addInput(g *entityWriter, in input) {
 	if in.isDoubtful {
 		use += ", which may have been read"
 	}
-	e["description"] = strings.TrimSpace(use + ". " + retractionNote(in.facts.Retracted))
+	use += ". "
+	if in.facts.Unhashed {
+		e["@type"] = "Dataset"
+		delete(e, "encodingFormat")
+		use += prov.UnhashedNote + " "
+	}
+	e["description"] = strings.TrimSpace(use + retractionNote(in.facts.Retracted))
 	g.add(e)
 }
 

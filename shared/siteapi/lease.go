@@ -10,6 +10,7 @@ import (
 type Lease struct {
 	Job   string `json:"job"`
 	Epoch uint64 `json:"epoch"`
+	IRI   string `json:"iri,omitempty"` // of the job in the provenance
 	// NeverRan is set if the job has earlier attempts, and all of them were given back before their code started.
 	NeverRan bool `json:"neverRan,omitempty"`
 

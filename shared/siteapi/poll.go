@@ -64,6 +64,8 @@ type PollRequest struct {
 	Drain        bool         `json:"drain,omitempty"`   // the site wants no new leases
 	Problem      string       `json:"problem,omitempty"` // with Drain: the reason, for people
 
+	// Restricted says which data only some codes get.
+	Restricted []Restriction `json:"restricted,omitempty"`
 	// Unprotected is what a job can do with the site's key and policy, for operators. Empty: nothing, or not known.
 	Unprotected string `json:"unprotected,omitempty"`
 	// Software has the versions that the site's policy declares, by the names that definitions use.

@@ -225,13 +225,19 @@ func ParseDataURL(text string) (URLPattern, error) {
 	return p, err
 }
 
-// FileName returns the relative path that u has in the data folder with the URL p. A URL with a query has none, because
-// the server may answer it with something else than the file. u must come from ParseURL.
+// FileName returns the relative path that u has in the data folder with the URL p, which is "." for the folder itself.
+// The slash after the name of a directory is optional. A URL with a query has no path, because the server may answer it
+// with something else than the file. u must come from ParseURL.
 func (p URLPattern) FileName(u *url.URL) (name string, ok bool) {
-	if !p.Matches(u) || u.RawQuery != "" || strings.Contains(strings.ToLower(u.RawPath), "%2f") {
+	asFolder := *u
+	asFolder.Path = strings.TrimSuffix(u.Path, "/") + "/"
+	if !p.Matches(&asFolder) || u.RawQuery != "" || strings.Contains(strings.ToLower(u.RawPath), "%2f") {
 		return "", false
 	}
-	name = strings.TrimPrefix(u.Path, p.path)
+	if asFolder.Path == p.path {
+		return ".", true
+	}
+	name = strings.TrimSuffix(asFolder.Path[len(p.path):], "/")
 	return name, fs.ValidPath(name) && !strings.Contains(name, "\x00")
 }
 

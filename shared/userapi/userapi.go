@@ -227,6 +227,8 @@ type Input struct {
 	// Folder is set for a folder or a collection. SHA256 is then that of the list of its files, and URL gives a tar file.
 	Folder bool  `json:"folder,omitempty"`
 	Files  int64 `json:"files,omitempty"` // in the folder
+	// Unhashed is set if FromURL is a directory that the job has read at its site. Its content is not recorded.
+	Unhashed bool `json:"unhashed,omitempty"`
 
 	SameAs    []string        `json:"sameAs,omitempty"`    // up to 10 results with the same content, as qualified names
 	Retracted *ProvRetraction `json:"retracted,omitempty"` // set if the file should not be used

@@ -3,8 +3,10 @@ package inputs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -17,32 +19,79 @@ import (
 	"consort/shared/siteapi"
 )
 
-// openData opens an input in a data folder of the site. The file is nil if the input must be fetched.
-func (s *Stager) openData(in *input) (f *os.File, folder string, err error) {
+// placeByURL gives the job what a data folder of the site has for the URL, or else downloads it.
+func (s *Stager) placeByURL(ctx context.Context, in *input) error {
 	path, name, found := policy.FindData(in.permission.Data, in.URL)
 	if !found {
-		return nil, "", nil
+		return s.download(ctx, in)
 	}
-	root, err := staging.OpenDataFolder(path, s.Private)
-	if err == nil {
-		defer root.Close()
-		if f, err = staging.OpenData(root, name); err == nil {
-			return f, root.Name(), nil
-		}
+	u, err := siteapi.ParseURL(in.URL)
+	if err != nil {
+		return err
+	}
+	mayFetch := siteapi.URLAllowed(in.permission.URLs, u) && !siteapi.IsRestricted(in.permission.Restrictions, u)
+
+	data, err := s.openData(in, path, name, strings.HasSuffix(u.Path, "/"))
+	switch {
+	case err != nil:
+		s.Logger.Warn("cannot use a file in a data directory", "folder", path, "name", name, "error", err)
+	case data.file != nil:
+		defer data.file.Close()
+		return s.placeData(ctx, in, data.file, data.folder)
+	case in.folderProblem == "" || !mayFetch: // for a code that needs a file, the server may have one at that URL
+		return s.placeDirectory(ctx, in, data.directory, data.folder)
+	}
+	if mayFetch {
+		return s.download(ctx, in)
 	}
 
-	s.Logger.Warn("cannot use a file in a data directory", "folder", path, "name", name, "error", err)
-	if u, err := siteapi.ParseURL(in.URL); err == nil && siteapi.URLAllowed(in.permission.URLs, u) {
-		return nil, "", nil
-	}
 	problem := "cannot use its data directory for"
 	if errors.Is(err, staging.ErrNoData) {
 		problem = "has no local copy of"
 	}
 	// Another site may have the file, or may fetch it.
-	return nil, "", job.FailInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and is not allowed to "+
+	return job.FailInputf(definition.ClassSiteTransient, "input %s: site %s %s %s, and is not allowed to "+
 		"download it",
 		in.Name, s.Site, problem, prov.PublicURL(in.URL))
+}
+
+// localData is a file or a directory in a data folder. The paths have no links.
+type localData struct {
+	folder    string
+	file      *os.File // nil for a directory
+	directory string
+}
+
+// errClosed is for a link into a folder that only other codes get. Users do not learn whether its target exists.
+var errClosed = fmt.Errorf("%w: it is in a directory that the policy gives only to other codes", staging.ErrNoData)
+
+// openData opens a name in the data folder at path.
+func (s *Stager) openData(in *input, path, name string, onlyDirectory bool) (localData, error) {
+	root, err := staging.OpenDataFolder(path, s.Private)
+	if err != nil {
+		return localData{}, err
+	}
+	defer root.Close()
+
+	dir, isDirectory := staging.FindDataDirectory(root, name)
+	switch {
+	case isDirectory && in.permission.Access.IsClosed(dir):
+		return localData{}, errClosed
+	case isDirectory:
+		return localData{folder: root.Name(), directory: dir}, nil
+	case onlyDirectory:
+		return localData{}, staging.ErrNoData
+	}
+
+	f, err := staging.OpenData(root, name)
+	if err != nil {
+		return localData{}, err
+	}
+	if in.permission.Access.IsClosed(f.Name()) {
+		f.Close()
+		return localData{}, errClosed
+	}
+	return localData{folder: root.Name(), file: f}, nil
 }
 
 // placeData gives the job a file of a data folder.

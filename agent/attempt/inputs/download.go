@@ -29,7 +29,9 @@ type fetchLimits struct {
 }
 
 func fetchLimitsOf(def *definition.Input, permission *job.Permission) fetchLimits {
-	l := fetchLimits{Rules: staging.Rules{URLs: permission.URLs, MaxBytes: permission.MaxInput}}
+	l := fetchLimits{Rules: staging.Rules{
+		URLs: permission.URLs, Restrictions: permission.Restrictions, MaxBytes: permission.MaxInput,
+	}}
 	if most := int64(def.MaxSize); most > 0 && most <= l.MaxBytes {
 		l.MaxBytes, l.declared = most, true
 	}

@@ -48,9 +48,11 @@ type input struct {
 	budget     *unpack.Budget
 	path       string // in the working directory, absolute
 
+	folderProblem string // see directoryProblem
+
 	transfer   siteapi.Transfer
 	dataFolder string   // that path links to; empty: it is no link
-	dataFile   string   // in that folder
+	dataFile   string   // in that folder; empty for a directory
 	sourceName string   // that the server of a URL gives the file; not safe as a path; may be empty
 	items      []string // of a folder whose items count one by one, relative to path
 
@@ -80,7 +82,10 @@ func (s *Stager) placeAll(ctx context.Context, bundle *definition.Bundle, site *
 			at = def.NumberedPath(in.FileName, i)
 			placed.Paths[def.Name] = append(placed.Paths[def.Name], at)
 		}
-		all = append(all, &input{Input: in, def: def, permission: site, budget: budget, path: filepath.Join(work, at)})
+		all = append(all, &input{
+			Input: in, def: def, permission: site, budget: budget, path: filepath.Join(work, at),
+			folderProblem: directoryProblem(bundle.Definition, def),
+		})
 	}
 
 	s.prefetchInputs(ctx)
@@ -147,17 +152,7 @@ func (s *Stager) placeInput(ctx context.Context, in *input) error {
 		}
 		return s.placeCached(ctx, in)
 	}
-
-	f, folder, err := s.openData(in)
-	if err != nil {
-		return err
-	}
-	if f != nil {
-		defer f.Close()
-		return s.placeData(ctx, in, f, folder)
-	}
-
-	return s.download(ctx, in)
+	return s.placeByURL(ctx, in)
 }
 
 // placePastCache is for a disk that may have room for one copy of an input, but not for two.

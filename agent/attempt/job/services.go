@@ -104,6 +104,9 @@ type Permission struct {
 	Cache       policy.Cache  // where the code keeps what it downloads
 	StayRoom    stay.Room     // for results that stay at the site
 
+	Access       policy.Access         // to the data folders that only some codes get
+	Restrictions []siteapi.Restriction // the URLs of these folders, which are never fetched
+
 	Software  []siteapi.Software // installed versions of what the code needs, for provenance
 	Setup     software.Setup     // how the code gets its software
 	Placement batch.Placement    // where the batch system runs the job

@@ -17,6 +17,7 @@ import (
 	"consort/agent/attempt/workspace"
 	"consort/agent/batch"
 	"consort/agent/batch/slurm"
+	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -49,6 +50,8 @@ type Plan struct {
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
 	IsBound       bool            `json:"isBound,omitempty"`       // no other site can run the job
 	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
+
+	Access policy.Access `json:"access,omitzero"` // to restricted data, as the policy had it at the preparation
 
 	// These are as in batch.Spec.
 	Sandbox     batch.Confinement `json:"sandbox,omitempty"`
@@ -100,7 +103,8 @@ func (p *Plan) Spec(on *workspace.OnDisk) batch.Spec {
 		Resources: l.Resources, RunLimit: max(0, on.RunLimit()), HasCheckpoint: on.Part.Limit > 0, Notice: on.Part.Notice,
 		Placement: p.Placement, DataFolders: p.DataFolders, CacheDir: p.CacheDir, HiddenDir: p.HiddenDir,
 		Sandbox: p.Sandbox, Hidden: p.Hidden, Scratch: p.Scratch, Caches: p.Caches, Original: p.Original,
-		Isolate: p.Isolate, CutNetwork: p.CutNetwork, OwnBatchJob: p.OwnBatchJob, NoArray: p.NoArray,
+		ClosedFolders: p.Access.Closed,
+		Isolate:       p.Isolate, CutNetwork: p.CutNetwork, OwnBatchJob: p.OwnBatchJob, NoArray: p.NoArray,
 		Row:    batch.Row{Sweep: l.Sweep, Name: l.Row, Created: l.Created},
 		NoLane: !slices.Contains(l.RetryClasses, definition.ClassPreempted), // a job that outgrows a lane is repeated so
 	}
@@ -119,7 +123,7 @@ func NewPlan(r *workspace.Ready) Plan {
 	p := Plan{
 		Placement: site.Placement, IsBound: d.OwnSite().Name != "", DataFolders: r.ReadOnlyFolders(r.Inputs.DataFolders),
 		CacheDir: r.CacheDir, Isolate: r.IsIsolated(), CutNetwork: d.CutsNetwork() && r.HasOwnNetwork(),
-		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: r.Caches, Original: originalOf(r),
+		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: r.Caches, Original: originalOf(r), Access: site.Access,
 	}
 	if scratch := site.Variables["TMPDIR"]; site.Sandbox == batch.Inside && filepath.IsAbs(scratch) {
 		p.Scratch = scratch

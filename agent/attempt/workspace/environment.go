@@ -39,6 +39,7 @@ func (o *OnDisk) defaultVariables(d *definition.Definition, cache string, hasSec
 	}
 
 	return map[string]string{
+		"CONSORT_JOB_IRI":    o.Lease.IRI,
 		"CONSORT_PARAMS":     o.Dir.MetaFile(jobdir.ParamsFile),
 		"CONSORT_INPUTS":     inputs,
 		"CONSORT_SECRETS":    secrets,
@@ -161,7 +162,7 @@ func (e *Empty) openCache(cache policy.Cache) (string, error) {
 	}
 
 	// Without its folder, astropy leaves a link to the HOME of one job, and then never uses the cache.
-	name := policy.OwnerFolder(e.Lease.Owner)
+	name := e.Permission.Access.CacheFolder(e.Lease.Owner)
 	for _, dir := range []string{name, filepath.Join(name, "astropy")} {
 		if info, err := root.Lstat(dir); err == nil && info.Mode()&fs.ModeSymlink != 0 {
 			_ = root.Remove(dir) // another attempt may have been faster

@@ -95,7 +95,8 @@ func (e *Empty) installJob(site *job.Permission, locked *packages.Environment) b
 		Placement:   where,
 		DataFolders: e.ReadOnlyFolders(nil), CutNetwork: e.HasOwnNetwork(), Isolate: e.IsIsolated(),
 		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: e.Caches,
-		RunLimit: min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
+		ClosedFolders: site.Access.All(), // codes with the same packages share the installation
+		RunLimit:      min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{
 			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),
 			MemoryBytes: min(memory, cmp.Or(has.NodeMemoryBytes, memory), cmp.Or(has.Limits.MemoryBytes, memory)),

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/fstest"
 
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
@@ -292,6 +293,30 @@ func TestSandboxRename(t *testing.T) {
 		if a := f.ended(t, spec.Name); !a.Succeeded() {
 			said, _ := os.ReadFile(filepath.Join(spec.WorkDir, "said"))
 			t.Errorf("%s: %+v: %s", what, a, said)
+		}
+	}
+}
+
+// TestClosedFolders: an isolated job gets a data folder at the path of its link too.
+func TestClosedFolders(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Sandbox, _ = newSandbox(t, f.jobs)
+	f.Restart(t)
+	data, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	if err := os.CopyFS(data, fstest.MapFS{"open": {}, "hess/closed": {}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(data, link); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, isolate := range []bool{false, f.cfg.Sandbox.CutsNetwork()} {
+		spec := submit(t, f, func(s *batch.Spec) {
+			s.Sandbox, s.Isolate = batch.Inside, isolate
+			s.DataFolders, s.ClosedFolders = []string{data, link}, []string{data + "/hess"}
+		}, fmt.Sprintf("test -e %[1]q/open && test ! -e %[1]q/hess/closed && test ! -e %[2]q/hess/closed", data, link))
+		if a := f.ended(t, spec.Name); !a.Succeeded() {
+			t.Errorf("isolate %v: got %+v, want that the job sees only the open file", isolate, a)
 		}
 	}
 }

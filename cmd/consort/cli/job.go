@@ -319,6 +319,9 @@ func inputRows(inputs []userapi.Input) [][]string {
 			from = "a job that is not shared with you"
 		}
 		from = cmp.Or(i.FromURL, i.FromSweep, from)
+		if i.Unhashed {
+			from += ", a directory at the site, not hashed"
+		}
 		if len(i.SameAs) > 0 {
 			from += ", same content as " + i.SameAs[0]
 		}

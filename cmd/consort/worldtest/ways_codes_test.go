@@ -30,6 +30,11 @@ var habits = []habit{
 		want:  request.lineOfN, ownBatchJob: true,
 	},
 	{
+		name:  "identifier in a header",
+		print: `case $CONSORT_JOB_IRI in http*://*/id/job/"$CONSORT_JOB") echo $n ;; esac`,
+		want:  request.lineOfN,
+	},
+	{
 		name: "compiled scratch folder", program: "scratch.go",
 		print: `./scratch "$scratch" $n`,
 		want:  request.lineOfN, ownBatchJob: true,

@@ -496,7 +496,7 @@ func (h *Handlers) addInputProvenance(c *fiber.Ctx, j *userapi.Job) error {
 		byRole[in.Name] = byRole[in.Name][1:]
 		in.Retracted = retractionView(g.Retracted)
 		if in.Source == "url" {
-			in.SHA256, in.Size = g.SHA256, g.Size
+			in.SHA256, in.Size, in.Unhashed = g.SHA256, g.Size, g.Unhashed
 		}
 	}
 	for i := range j.Inputs { // what is left are the retracted results that inputs have gathered

@@ -60,6 +60,7 @@ type inputFact struct {
 	Size            string // "" if it is not known yet
 	SHA256          string
 	IsFolder        bool   // its URL gives a tar file
+	IsUnhashed      bool   // a directory at the site
 	JobURL          string // the job that made it
 	Retracted       string // why it should not be used
 }
@@ -177,6 +178,7 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 		}
 		fact := inputFact{
 			id: in.ID, Role: in.Role, Name: cmp.Or(in.Name, in.URL, in.Role), SHA256: in.SHA256, IsFolder: in.Collection,
+			IsUnhashed: in.Unhashed,
 		}
 		if scheme, _, _ := strings.Cut(strings.ToLower(in.URL), ":"); scheme == "http" || scheme == "https" {
 			fact.URL = in.URL // browsers cannot open the others
