@@ -57,31 +57,43 @@ func TestContentTypeOfInput(t *testing.T) {
 	}
 }
 
+// TestEveryKeyIsDocumented also checks that the authors' page lacks the tables that only Consort writes.
 func TestEveryKeyIsDocumented(t *testing.T) {
-	text, err := os.ReadFile(docsPage)
-	if err != nil {
-		t.Fatal(err)
+	const scriptsPage = "../../docs/reference/script-definitions.md"
+	describes := func(page, key string) bool {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(string(text), "`"+key+"`") || strings.Contains(string(text), "["+key+"]")
 	}
-	seen := map[reflect.Type]bool{}
-	var walk func(reflect.Type)
-	walk = func(typ reflect.Type) {
+
+	var walk func(typ reflect.Type, page string)
+	walk = func(typ reflect.Type, page string) {
 		for typ.Kind() == reflect.Slice || typ.Kind() == reflect.Pointer {
 			typ = typ.Elem()
 		}
-		if typ.Kind() != reflect.Struct || seen[typ] || typ == reflect.TypeFor[config.Duration]() {
+		if typ.Kind() != reflect.Struct || typ == reflect.TypeFor[config.Duration]() {
 			return
 		}
-		seen[typ] = true
 		for _, f := range reflect.VisibleFields(typ) {
-			key, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
-			documented := slices.ContainsFunc([]string{"`" + key + "`", "[" + key + "]"}, func(s string) bool {
-				return strings.Contains(string(text), s)
-			})
-			if key != "" && key != "-" && !documented {
-				t.Errorf("%s does not describe the key %s of %s", docsPage, key, typ)
+			home := page
+			isTable := f.Type == reflect.TypeFor[*Script]() || f.Type == reflect.TypeFor[*Reproduction]()
+			if isTable || typ == reflect.TypeFor[Checkpoint]() && f.Name == "Parts" {
+				home = scriptsPage
 			}
-			walk(f.Type)
+			key, _, _ := strings.Cut(f.Tag.Get("toml"), ",")
+			if key != "" && key != "-" && !describes(home, key) {
+				t.Errorf("%s does not describe the key %s of %s", home, key, typ)
+			}
+			walk(f.Type, home)
 		}
 	}
-	walk(reflect.TypeFor[document]())
+	walk(reflect.TypeFor[document](), docsPage)
+
+	for _, key := range []string{"reproduction", "in_place", "parts"} {
+		if describes(docsPage, key) {
+			t.Errorf("%s describes the key %s, which belongs in %s", docsPage, key, scriptsPage)
+		}
+	}
 }
