@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"context"
 	"errors"
 
 	"consort/agent/attempt/job"
@@ -34,8 +35,20 @@ func (a *Attempt) CheckAccess() {
 	}
 }
 
-// stopForAccess cancels a job with an old access that cannot be given back any more. Like a preempted job, it is not
-// at fault, and neither is its node.
+// accessFailure ends a job that cannot be given back. Like a preempted job, it is not at fault, and neither is its node.
+func (a *Attempt) accessFailure() *job.Failure {
+	return job.Failf(definition.ClassPreempted, "site %s stopped the job, because %v", a.rt.Site, errAccessChanged)
+}
+
+// leaveForAccess takes the place of the submit of a job with an old access.
+func (a *Attempt) leaveForAccess(ctx context.Context) error {
+	if a.record().Recall == recallRefused {
+		return a.accessFailure()
+	}
+	return a.giveBack(ctx, errAccessChanged)
+}
+
+// stopForAccess cancels a submitted job with an old access that cannot be given back any more.
 func (a *Attempt) stopForAccess() error {
 	a.mu.Lock()
 	mayReturn := a.isRecallable()
@@ -46,8 +59,7 @@ func (a *Attempt) stopForAccess() error {
 
 	if a.record().EndedByAgent == nil {
 		a.job.Logger.Warn("cancelling the job, because its sandbox shows data that the policy now restricts")
-		failure := job.Failf(definition.ClassPreempted, "site %s stopped the job, because %v", a.rt.Site, errAccessChanged)
-		if err := a.save(a.stage(), a.rt.Journal.Put, func(r *record) { r.EndedByAgent = failure }); err != nil {
+		if err := a.save(a.stage(), a.rt.Journal.Put, func(r *record) { r.EndedByAgent = a.accessFailure() }); err != nil {
 			return err
 		}
 	}

@@ -79,7 +79,10 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.unanswered = true // a runner may have taken it
 		return a.cancelWithoutContact()
 	}
-	if errors.Is(err, batch.ErrNoArray) || errors.Is(err, batch.ErrCannotWait) || errors.Is(err, errAccessChanged) {
+	if errors.Is(err, errAccessChanged) {
+		return a.leaveForAccess(ctx)
+	}
+	if errors.Is(err, batch.ErrNoArray) || errors.Is(err, batch.ErrCannotWait) {
 		return a.giveBack(ctx, err)
 	}
 	if failed, ok := errors.AsType[*batch.DependencyError](err); ok {

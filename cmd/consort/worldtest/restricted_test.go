@@ -64,6 +64,7 @@ func TestRestrictedDirectory(t *testing.T) {
 	for _, format := range []string{"provjson", "provxml", "provn", "provvot", "provttl", "provjsonld"} {
 		u.wantParts(u.mustGet(jobPath(first, "/"+format)), address, prov.UnhashedNote)
 	}
+	u.wantParts(u.mustGet(jobPath(first, "/provsvg")), "directory, not hashed")
 	u.wantParts(u.mustGet("/provsap?DEPTH=ALL&ID="+first.ID), address, prov.UnhashedNote)
 	u.wantParts(u.mustGet("/jobs/"+first.ID), address, "a directory at the site, not hashed")
 	if in := u.job(first).Inputs[0]; !in.Unhashed || in.SHA256 != "" || in.FromURL != address {

@@ -39,6 +39,9 @@ func (d *diagram) labels(n *node) (name, what string) {
 	case categoryReplica:
 		return "copy at " + n.attribute(fed("site")), d.className(n)
 	case categoryDataset, categoryMember, categoryLog:
+		if n.attribute(voprov("comment")) == prov.UnhashedNote {
+			return name, "directory, not hashed"
+		}
 		return name, joinNonEmpty(", ", n.attribute(voprov("contentType")), n.sizeText())
 	}
 	return name, d.className(n)
