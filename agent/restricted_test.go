@@ -150,7 +150,7 @@ func TestDataIsRestrictedLater(t *testing.T) {
 	open := fmt.Sprintf("[fetch]\nurls = ['%s/']\n", web.URL) + dataTable("https://a.example/", dir)
 	w.startWith(open)
 	running := w.c.Queue(w.reading("code", "sleep 600", ""))
-	w.c.WaitPhase(running, "EXECUTING")
+	w.c.Wait(running, "its start", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
 	preparing := w.c.Queue(w.reading("code", "cat "+filepath.Join(dir, "hess/dl3/run.txt"), web.URL+"/slow"))
 	<-asked
 
