@@ -3,11 +3,14 @@ package worldtest
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
 
+	"consort/agent"
+	"consort/agent/batch/slurm/slurmtest"
 	"consort/agent/policy"
 	"consort/shared/prov"
 	"consort/shared/testenv"
@@ -47,10 +50,7 @@ func TestRestrictedDirectory(t *testing.T) {
 
 	run := func(store, content string) userapi.Ref {
 		job := u.run("spectrum", "store", store, "REUSE", "true")
-		u.wait(job, uws.Completed)
-		iri, err := u.readProvenance(job).IRI(prov.JobID(job.ID))
-		u.noError(err)
-		u.wantAnswer(content+iri+"\n", job)
+		u.wantAnswer(content+u.iriOfCompleted(job)+"\n", job)
 		return job
 	}
 	first := run("dr1", "first\n")
@@ -82,4 +82,61 @@ func TestRestrictedDirectory(t *testing.T) {
 			t.Errorf("the difference has %+v, want that the input is not compared", line)
 		}
 	}
+}
+
+// containerCode prints the files of a directory in the image of make-image.sh, which has only a shell and cat.
+const containerCode = `format = 2
+name = %q
+version = "1"
+title = "Reads a directory in a container"
+software = [{ name = "sky" }]
+resources.memory = "256 MiB"
+input = [{ name = "store" }]
+output = [{ name = "answer", main = true, file = "answer.txt" }]
+run.command = ["sh", "-c", "cat store/open store/hess/events >answer.txt; sky >>answer.txt; echo $CONSORT_JOB_IRI >>answer.txt"]
+`
+
+// TestRestrictedDirectoryInContainer gives an open directory with a restricted one in it to two codes, in Slurm.
+func TestRestrictedDirectoryInContainer(t *testing.T) {
+	testenv.Soak(t)
+	t.Parallel()
+	testenv.Need(t, "bwrap", "ch-run", "umoci", "busybox")
+	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
+	u := newSite(t, agent.EnrolConfig{Work: filepath.Join(cluster.Dir, "work"), Batch: slurmBatch(cluster)}).userIn(t)
+
+	images := t.TempDir()
+	digest, err := exec.Command("sh", "testdata/make-image.sh", images).Output()
+	u.noError(err)
+	dir, err := os.MkdirTemp("/var/tmp", "archive") // the container has its own /tmp
+	u.noError(err)
+	defer os.RemoveAll(dir)
+	u.noError(os.CopyFS(dir, fstest.MapFS{"open": {Data: []byte("open\n")}, "hess/events": {Data: []byte("events\n")}}))
+	u.noError(os.Mkdir(images+"/sky/rootfs/consort", 0o755))
+	u.noError(os.MkdirAll(images+"/sky/rootfs"+dir, 0o755))
+
+	sky := policy.Software{Container: policy.Charliecloud, From: images + "/sky", Image: strings.TrimSpace(string(digest))}
+	p := &policy.Policy{Format: policy.Format, Software: map[string]policy.Software{"sky": sky}, Data: []policy.Data{
+		{URL: "https://archive.example/", Path: dir},
+		{URL: "https://archive.example/hess/", Path: dir + "/hess", Definitions: []string{"spectrum"}},
+	}}
+	reads := map[string]string{"spectrum": "open\nevents\n", "detect": "open\n"}
+	for name := range reads {
+		u.publishFrom(fstest.MapFS{"definition.toml": {Data: fmt.Appendf(nil, containerCode, name)}}, ".")
+		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
+	}
+	writePolicy(t, filepath.Join(u.dir, "agent", "policy.toml"), p)
+
+	for name, want := range reads {
+		job := u.run(name, "store", "https://archive.example/")
+		u.wantAnswer(want+"sky 3.3\n"+u.iriOfCompleted(job)+"\n", job)
+	}
+}
+
+// iriOfCompleted waits for a job, and returns the IRI that it has in its provenance.
+func (u *user) iriOfCompleted(job userapi.Ref) string {
+	u.Helper()
+	u.wait(job, uws.Completed)
+	iri, err := u.readProvenance(job).IRI(prov.JobID(job.ID))
+	u.noError(err)
+	return iri
 }
