@@ -84,51 +84,64 @@ func TestRestrictedDirectory(t *testing.T) {
 	}
 }
 
-// containerCode prints the files of a directory in the image of make-image.sh, which has only a shell and cat.
-const containerCode = `format = 2
+// nestedCode prints the files of a directory. The image of make-image.sh has only a shell and cat.
+const nestedCode = `format = 2
 name = %q
 version = "1"
-title = "Reads a directory in a container"
+title = "Reads a directory"
 software = [{ name = "sky" }]
 resources.memory = "256 MiB"
 input = [{ name = "store" }]
 output = [{ name = "answer", main = true, file = "answer.txt" }]
-run.command = ["sh", "-c", "cat store/open store/hess/events >answer.txt; sky >>answer.txt; echo $CONSORT_JOB_IRI >>answer.txt"]
+run.command = ["sh", "-c", "exec >answer.txt; cat store/open store/hess/events; echo $SKY_FROM $CONSORT_JOB_IRI"]
 `
 
-// TestRestrictedDirectoryInContainer gives an open directory with a restricted one in it to two codes, in Slurm.
+func TestRestrictedDirectoryInSlurm(t *testing.T) {
+	testenv.Soak(t)
+	t.Parallel()
+	testenv.Need(t, "bwrap")
+	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
+	u := newSite(t, agent.EnrolConfig{Work: filepath.Join(cluster.Dir, "work"), Batch: slurmBatch(cluster)}).userIn(t)
+	u.checkNestedDirectory(t.TempDir(), policy.Software{Environment: map[string]string{"SKY_FROM": "site"}}, "site")
+}
+
 func TestRestrictedDirectoryInContainer(t *testing.T) {
 	testenv.Soak(t)
 	t.Parallel()
 	testenv.Need(t, "bwrap", "ch-run", "umoci", "busybox")
-	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
-	u := newSite(t, agent.EnrolConfig{Work: filepath.Join(cluster.Dir, "work"), Batch: slurmBatch(cluster)}).userIn(t)
-
-	images := t.TempDir()
+	if os.Getuid() == 0 {
+		testenv.Skip(t, "needs an ordinary account: in the sandbox, root cannot create the namespace of a container")
+	}
+	u, images := newInProcess(t).userIn(t), t.TempDir()
 	digest, err := exec.Command("sh", "testdata/make-image.sh", images).Output()
 	u.noError(err)
 	dir, err := os.MkdirTemp("/var/tmp", "archive") // the container has its own /tmp
 	u.noError(err)
 	defer os.RemoveAll(dir)
-	u.noError(os.CopyFS(dir, fstest.MapFS{"open": {Data: []byte("open\n")}, "hess/events": {Data: []byte("events\n")}}))
 	u.noError(os.Mkdir(images+"/sky/rootfs/consort", 0o755))
 	u.noError(os.MkdirAll(images+"/sky/rootfs"+dir, 0o755))
 
 	sky := policy.Software{Container: policy.Charliecloud, From: images + "/sky", Image: strings.TrimSpace(string(digest))}
+	u.checkNestedDirectory(dir, sky, "image")
+}
+
+// checkNestedDirectory gives an open directory with a restricted one in it to two codes. The software sets SKY_FROM.
+func (u *user) checkNestedDirectory(dir string, sky policy.Software, from string) {
+	u.noError(os.CopyFS(dir, fstest.MapFS{"open": {Data: []byte("open\n")}, "hess/events": {Data: []byte("events\n")}}))
 	p := &policy.Policy{Format: policy.Format, Software: map[string]policy.Software{"sky": sky}, Data: []policy.Data{
 		{URL: "https://archive.example/", Path: dir},
 		{URL: "https://archive.example/hess/", Path: dir + "/hess", Definitions: []string{"spectrum"}},
 	}}
 	reads := map[string]string{"spectrum": "open\nevents\n", "detect": "open\n"}
 	for name := range reads {
-		u.publishFrom(fstest.MapFS{"definition.toml": {Data: fmt.Appendf(nil, containerCode, name)}}, ".")
+		u.publishFrom(fstest.MapFS{"definition.toml": {Data: fmt.Appendf(nil, nestedCode, name)}}, ".")
 		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
 	}
-	writePolicy(t, filepath.Join(u.dir, "agent", "policy.toml"), p)
+	writePolicy(u, filepath.Join(u.dir, "agent", "policy.toml"), p)
 
 	for name, want := range reads {
 		job := u.run(name, "store", "https://archive.example/")
-		u.wantAnswer(want+"sky 3.3\n"+u.iriOfCompleted(job)+"\n", job)
+		u.wantAnswer(want+from+" "+u.iriOfCompleted(job)+"\n", job)
 	}
 }
 
