@@ -223,3 +223,26 @@ func TestAllowForOwner(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 }
+
+func TestAllowNextToRestrictedData(t *testing.T) {
+	program := testenv.Build{}.Programs(t).Agent
+	config := enrolSite(t, program, agenttest.New(t).URL)
+	const text = "format = 1\n[[data]]\nurl = 'https://a.example/'\npath = '/data/hess'\ndefinitions = ['code']\n"
+	if err := os.WriteFile(filepath.Join(filepath.Dir(config), "policy.toml"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	out, exit := runCommandLine(t, program, "allow", "code", "--config", config, "--yes", "--no-sandbox")
+	if exit != 1 || out != "" {
+		t.Errorf("with --no-sandbox: got status %d, want a refusal before the review:\n%s", exit, out)
+	}
+
+	saved := filepath.Join(t.TempDir(), "files")
+	out, exit = runCommandLine(t, program, "allow", "code", "--config", config, "--yes", "--files", saved)
+	if exit != 0 || !strings.Contains(out, "sandbox = true") || !strings.Contains(out, "the restricted data in /data/hess") {
+		t.Errorf("got status %d, want a rule with the sandbox, and what the code gets:\n%s", exit, out)
+	}
+	if _, err := os.Stat(filepath.Join(saved, "run.sh")); err != nil {
+		t.Errorf("--files has not saved the script: %v", err)
+	}
+}
