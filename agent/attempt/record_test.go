@@ -17,7 +17,7 @@ import (
 // TestReleasedKeysOfRecord: the record consists of the values of several packages. An equal key in two of them would be
 // dropped in silence, and a changed key would lose what a released agent has stored.
 func TestReleasedKeysOfRecord(t *testing.T) {
-	const released = "adopted argv askedVersions cacheDir caches cutNetwork dataFolders end endedByAgent endings estimated facts " +
+	const released = "access adopted argv askedVersions cacheDir caches cutNetwork dataFolders end endedByAgent endings estimated facts " +
 		"failure fence final hasLeftJobs hidden hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked " +
 		"manifest manifestSize maxOutput mayRun moveReason nest noArray noReport onlyNode original " +
 		"ownBatchJob packages part placedBytes placement reads ready " +
