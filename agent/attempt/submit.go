@@ -79,6 +79,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.unanswered = true // a runner may have taken it
 		return a.cancelWithoutContact()
 	}
+	if errors.Is(err, errAccessChanged) {
+		return a.leaveForAccess(ctx)
+	}
 	if errors.Is(err, batch.ErrNoArray) || errors.Is(err, batch.ErrCannotWait) {
 		return a.giveBack(ctx, err)
 	}
@@ -240,6 +243,10 @@ func (a *Attempt) limitSlotWait(p *launch.Plan) (stop func() bool) {
 func (a *Attempt) submitInTurn(ctx context.Context, waiting func(reason string)) error {
 	if err := a.awaitSlot(ctx, &a.record().Plan); err != nil {
 		return err
+	}
+
+	if a.hasOldAccess() { // the preparation can take hours
+		return errAccessChanged
 	}
 
 	if s := a.job.Slot.State(); s.Predecessor != nil {
