@@ -26,6 +26,7 @@ func (s *Server) checks() []attention.Check {
 	checks := []attention.Check{
 		{Name: "time", Find: s.checkTime},
 		{Name: "budgets", Find: s.usage.Attention},
+		{Name: "groups of providers", Find: s.accounts.CheckGroupMaps},
 		{Name: "new versions", Find: s.siteStatus.Attention},
 	}
 	if s.cfg.Web.PublicCodes == nil && !s.cfg.Auth.Anonymous && !s.cfg.Auth.AnonymousOperator {

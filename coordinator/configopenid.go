@@ -6,9 +6,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/coordinator/openid"
+	"consort/coordinator/state"
 	"consort/shared/config"
+	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/usertext"
 )
@@ -24,15 +27,48 @@ type FileOpenID struct {
 	RequireClaim     string   `toml:"require_claim"`      // only users with this claim can log in
 	RequireValues    []string `toml:"require_values"`     // of which the claim must have one
 	CreateUsers      bool     `toml:"create_users"`       // give new users an account
+
+	GroupsClaim string            `toml:"groups_claim"` // the claim with the user's groups at the provider
+	GroupsValid *config.Duration  `toml:"groups_valid"` // how long memberships last after a login; default 30 days
+	Groups      map[string]string `toml:"groups"`       // the group of this server for a value of the claim
 }
 
 // settings returns the configuration without the secret.
 func (f *FileOpenID) settings(name string) openid.Config {
-	return openid.Config{
+	c := openid.Config{
 		Name: name, Issuer: f.Issuer, ClientID: f.ClientID, Title: f.Title,
 		NameClaim: f.NameClaim, Scopes: f.Scopes,
 		RequireClaim: f.RequireClaim, RequireValues: f.RequireValues, CreateUsers: f.CreateUsers,
+		GroupsClaim: f.GroupsClaim, Groups: f.Groups,
 	}
+	if f.GroupsValid != nil {
+		c.GroupsValid = time.Duration(*f.GroupsValid)
+	}
+	return c
+}
+
+// checkGroups is openid.Config.Check for what only the file or the state knows.
+func (f *FileOpenID) checkGroups() (key, problem string) {
+	switch {
+	case f.GroupsValid == nil:
+	case f.GroupsClaim == "":
+		return "groups_valid", "has no effect without groups_claim"
+	case *f.GroupsValid <= 0:
+		return "groups_valid", `must be longer than 0, such as "30d"; memberships from a provider always lapse`
+	}
+	for _, value := range slices.Sorted(maps.Keys(f.Groups)) {
+		switch group := f.Groups[value]; {
+		case value == "":
+			return "groups", "a value of the claim cannot be empty"
+		case group == state.GroupUsers || group == state.GroupAnonymous:
+			return "groups." + value, fmt.Sprintf("a provider cannot choose the members of the group %s; name a group "+
+				`that you create with "consort group add"`, group)
+		case !ids.ValidName(group):
+			return "groups." + value, fmt.Sprintf("%.80q cannot be the name of a group; write the provider's value on "+
+				"the left, and on the right a name of lower-case letters, digits and hyphens", group)
+		}
+	}
+	return "", ""
 }
 
 // providerTable is the table of one provider in coordinator.toml.
@@ -60,6 +96,9 @@ func (f *File) checkOpenID(path string) error {
 	for _, t := range f.providerTables() {
 		settings := t.settings(t.name)
 		key, problem := settings.Check()
+		if problem == "" {
+			key, problem = t.checkGroups()
+		}
 		key = t.key + "." + key
 		switch {
 		case t.key != "openid" && (!validProviderName.MatchString(t.name) || t.name == "callback"):

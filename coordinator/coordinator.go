@@ -263,17 +263,18 @@ func (s *Server) buildServices(context.Context) error {
 		return err
 	}
 	s.cfg.Auth.PublicCodes = s.cfg.Web.PublicCodes
+	s.cfg.Auth.WallClock = s.cfg.WallClock
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
 	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, level: s.state.Level, wallClock: s.cfg.WallClock}
-	s.accounts = accounts.New(accounts.Config{
-		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,
-		Logger: s.cfg.Logger.With("part", "accounts"), WallClock: s.cfg.WallClock,
-		LoginKey: s.secret.Key("logins of programs"),
-	})
 	for _, provider := range s.cfg.OpenID {
 		s.providers = append(s.providers, openid.New(provider, s.secret, s.cfg.WallClock))
 	}
+	s.accounts = accounts.New(accounts.Config{
+		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,
+		Logger: s.cfg.Logger.With("part", "accounts"), WallClock: s.cfg.WallClock,
+		LoginKey: s.secret.Key("logins of programs"), Providers: s.providers,
+	})
 	s.notices = notify.New(notify.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard, Hub: s.hub,
 		Logger: s.cfg.Logger.With("part", "notices"), Now: s.log.now, PagesURL: s.pagesURL,
@@ -369,7 +370,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun, PagesURL: s.pagesURL,
 		WallClock: s.cfg.WallClock, Progress: s.progress, JobQuestions: jobQuestions, Snapshots: s.running,
-		StayChanges: &s.stayChanges, Needed: s.neededByRows, Questions: s.questions,
+		StayChanges: &s.stayChanges, Needed: s.neededByRows, Questions: s.questions, Guard: guard,
 		MostMemory: func(needs *shape.Needs, wanted int64) int64 {
 			return s.scheduler.MostMemory(needs, wanted) // the scheduler is built later
 		},
@@ -398,7 +399,7 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 		Log: s.log, State: s.state, Leases: s.attempts, Files: s.files, Uploads: s.uploads, Presence: s.presence,
 		Hub: s.hub, Logger: s.cfg.Logger.With("part", "housekeeping"), Now: s.log.now, WallClock: s.cfg.WallClock,
 		SilenceLimits: s.cfg.SilenceLimits, FileGrace: s.cfg.FileGrace, ReportTime: s.cfg.ReportTime,
-		Needed: s.neededByRows,
+		Needed: s.neededByRows, Memberships: s.accounts,
 	})
 	s.sweeps = sweeps.New(sweeps.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Jobs: s.jobs, Guard: guard, Hub: s.hub,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"consort/coordinator/command"
@@ -168,6 +169,11 @@ func (s *Server) publish(events []state.Event) {
 		}
 	}
 	s.hub.Publish(out)
+
+	changesRights := func(e state.Event) bool { return e.Kind == state.AccountEvent && e.Recalls }
+	if slices.ContainsFunc(events, changesRights) { // an open stream must end when its reader has lost the right
+		s.hub.WakeAll()
+	}
 }
 
 // hasRequest reports whether a command of a user had an idempotency key.

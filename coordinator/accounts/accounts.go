@@ -19,6 +19,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/openid"
 	"consort/coordinator/state"
 )
 
@@ -43,6 +44,8 @@ type Config struct {
 	LoginKey []byte
 	// WallClock is this node's wall clock.
 	WallClock func() time.Time
+	// Providers are those at which users can log in.
+	Providers []*openid.Provider
 }
 
 // Service changes and lists accounts.
@@ -172,7 +175,7 @@ func (s *Service) DeleteGroup(ctx context.Context, p auth.Principal, name string
 		return nil, err
 	}
 	for _, u := range a.Users() {
-		if slices.Contains(u.Groups, name) {
+		if slices.Contains(u.Memberships(), name) {
 			members = append(members, u.Name)
 		}
 	}

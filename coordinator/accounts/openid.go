@@ -179,14 +179,17 @@ func (s *Service) ConnectionTicket(p auth.Principal) string {
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
-// ConnectOwn connects a user who is logged in with an identity. It fails with openid.ErrEnded, ErrIdentityTaken or
-// ErrOtherIdentity.
+// ConnectOwn connects a user who is logged in with an identity, and sets the groups from there. It fails with
+// openid.ErrEnded, ErrIdentityTaken or ErrOtherIdentity.
 func (s *Service) ConnectOwn(ctx context.Context, p auth.Principal, ticket string, id openid.Identity) error {
 	if own := s.ConnectionTicket(p); own == "" || !hmac.Equal([]byte(own), []byte(ticket)) {
 		return fmt.Errorf("%w: connecting this login was started in another session; start again from your "+
 			"account page", openid.ErrEnded)
 	}
-	return s.connect(ctx, p, id, nil)
+	if err := s.connect(ctx, p, id, nil); err != nil {
+		return err
+	}
+	return s.SetProviderGroups(ctx, id, p.Client)
 }
 
 // DisconnectOwn removes the identity of p at one provider. It refuses to remove the last way to log in.

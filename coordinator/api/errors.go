@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
+	"consort/coordinator/command"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -35,6 +37,11 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 	if request.Principal(c).Guest && (f.Challenge || f.Status == http.StatusNotFound) && !page.WantsHTML(c) {
 		f.Message += ". " + guestNotice
 	}
+	if errors.Is(err, command.ErrOverLimit) {
+		if lapse := s.cfg.Guard.LapsedLimits(request.Principal(c)); lapse != nil {
+			f.Message += ". Your limits were higher as a member of a group, but " + lapse.Error()
+		}
+	}
 	if len(f.Message) > httperror.MaxMessage {
 		f.Message = usertext.Clip(f.Message, httperror.MaxMessage) + "… (the rest of this message is left out)"
 	}
@@ -55,6 +62,8 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 	case isFormer: // the links and the style sheet of a page would be missing at that host
 	case f.Challenge:
 		return page.SendLogin(c)
+	case f.Code == userapi.CodeLapsed:
+		return page.SendLapsed(c, f.Message)
 	default:
 		return page.SendError(c, f.Status, f.Message)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
@@ -40,6 +41,7 @@ type State interface {
 	Nodes() (*state.Nodes, error)
 	Accounts() *state.Accounts
 	View(func(*state.View) error) error
+	Active(id string) *state.ActiveJob
 	OpenAttempts(site string) []state.OpenAttempt
 	WaitChecked(context.Context) error
 }
@@ -85,6 +87,7 @@ type Config struct {
 	Files       Files
 	Uploads     Uploads
 	Definitions *definitions.Service
+	Guard       *auth.Guard
 	Presence    *sites.Presence
 	Live        *LiveLogs
 	Progress    *Progress

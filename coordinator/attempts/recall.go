@@ -3,7 +3,9 @@ package attempts
 import (
 	"context"
 
+	"consort/coordinator/auth"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -14,21 +16,23 @@ import (
 func (s *Service) recalledJobs(
 	open []state.OpenAttempt, listed map[siteapi.AttemptRef]siteapi.AttemptInfo,
 ) (map[string]bool, error) {
-	sweeps := map[string]bool{}
+	recalled, sweeps := map[string]bool{}, map[string]bool{}
 	for _, a := range open {
-		if a.Sweep == "" || !a.Waiting || sweeps[a.Sweep] {
+		ref := siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}
+		if !a.Waiting || !listed[ref].Recallable && !s.isUnconfirmed(ref) {
 			continue
 		}
-		ref := siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}
-		if listed[ref].Recallable || s.isUnconfirmed(ref) {
+		if s.hasLostRight(&a) {
+			recalled[a.Job] = true
+		}
+		if a.Sweep != "" {
 			sweeps[a.Sweep] = true
 		}
 	}
 	if len(sweeps) == 0 {
-		return nil, nil
+		return recalled, nil
 	}
 
-	recalled := map[string]bool{}
 	err := s.cfg.State.View(func(v *state.View) error {
 		for id := range sweeps {
 			surplus, err := v.SurplusAtSites(id)
@@ -42,6 +46,16 @@ func (s *Service) recalledJobs(
 		return nil
 	})
 	return recalled, err
+}
+
+// hasLostRight reports whether the access rule of an attempt's code or site does not allow its owner any more.
+func (s *Service) hasLostRight(a *state.OpenAttempt) bool {
+	j := s.cfg.State.Active(a.Job)
+	if j == nil || ids.IsScript(j.Definition) && ids.IsPersonal(a.Site) { // these have no rules
+		return false
+	}
+	return s.cfg.Guard.Admit(j.Owner, auth.Definition(j.Definition)) != nil ||
+		s.cfg.Guard.Admit(j.Owner, auth.Site(a.Site)) != nil
 }
 
 // recallUnconfirmed takes a lease back without asking its site, which may not start a code before the confirmation.

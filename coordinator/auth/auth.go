@@ -59,6 +59,8 @@ type Principal struct {
 	AtFormerAddress bool
 	// Publishes means that the caller will pass the answer on, so it lacks the private files even of the caller's own job.
 	Publishes bool
+
+	renewedAt string // the issuer of a provider whose lapsed groups count; see Guard.Refuse
 }
 
 // Command returns the command with which p changes something.
@@ -132,6 +134,8 @@ type Config struct {
 	GuestCodes []string
 	// OwnSite is a site in the same process (consort dev). It needs no grants. It may be empty.
 	OwnSite string
+	// WallClock is this node's wall clock. Default: time.Now.
+	WallClock func() time.Time
 }
 
 // Guard authenticates callers and decides what they may do. It follows the accounts in the state without a restart.

@@ -150,7 +150,7 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	if p.Anonymous {
 		return ErrUnauthenticated
 	}
-	return ErrForbidden
+	return g.Refuse(p, ErrForbidden, func(renewed Principal) bool { return g.Allow(renewed, a, o) == nil })
 }
 
 // hasPublicCodes reports whether every caller may list the codes that the caller may read.
@@ -186,7 +186,7 @@ func (g *Guard) SiteReads(v *state.View, site string) (func(name, version string
 // MayTestAt reports whether the tests of a version may run at a site. They run what the publisher has written, so the
 // site's access rule must allow the publisher. A version from the configuration was published by no user.
 func (g *Guard) MayTestAt(publisher, site string) bool {
-	user := g.accounts.User(publisher)
+	user := g.inEffect(OwnerOf(publisher))
 	return user == nil || slices.Contains(user.Roles, state.RoleOperator) ||
 		g.isListed(OwnerOf(publisher), &account{user}, Site(site))
 }
@@ -306,7 +306,7 @@ func (g *Guard) userOf(p Principal) *account {
 	if p.Anonymous {
 		return nil
 	}
-	user := g.accounts.User(p.Name)
+	user := g.inEffect(p)
 	if user == nil || user.Disabled {
 		return nil
 	}

@@ -424,7 +424,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97, 0}
 }
 
 type Value_Type int32
@@ -476,7 +476,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -531,7 +531,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -597,6 +597,8 @@ type Command struct {
 	//	*Command_MarkSeen
 	//	*Command_SaveUser
 	//	*Command_ConnectOpenid
+	//	*Command_SetProviderGroups
+	//	*Command_LimitProviderGroups
 	//	*Command_SaveGroup
 	//	*Command_AddToken
 	//	*Command_RevokeToken
@@ -1130,6 +1132,24 @@ func (x *Command) GetConnectOpenid() *ConnectOpenID {
 	if x != nil {
 		if x, ok := x.Body.(*Command_ConnectOpenid); ok {
 			return x.ConnectOpenid
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetProviderGroups() *SetProviderGroups {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetProviderGroups); ok {
+			return x.SetProviderGroups
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetLimitProviderGroups() *LimitProviderGroups {
+	if x != nil {
+		if x, ok := x.Body.(*Command_LimitProviderGroups); ok {
+			return x.LimitProviderGroups
 		}
 	}
 	return nil
@@ -1746,6 +1766,14 @@ type Command_ConnectOpenid struct {
 	ConnectOpenid *ConnectOpenID `protobuf:"bytes,109,opt,name=connect_openid,json=connectOpenid,proto3,oneof"`
 }
 
+type Command_SetProviderGroups struct {
+	SetProviderGroups *SetProviderGroups `protobuf:"bytes,1200,opt,name=set_provider_groups,json=setProviderGroups,proto3,oneof"`
+}
+
+type Command_LimitProviderGroups struct {
+	LimitProviderGroups *LimitProviderGroups `protobuf:"bytes,1201,opt,name=limit_provider_groups,json=limitProviderGroups,proto3,oneof"`
+}
+
 type Command_SaveGroup struct {
 	SaveGroup *SaveGroup `protobuf:"bytes,101,opt,name=save_group,json=saveGroup,proto3,oneof"`
 }
@@ -2025,6 +2053,10 @@ func (*Command_MarkSeen) isCommand_Body() {}
 func (*Command_SaveUser) isCommand_Body() {}
 
 func (*Command_ConnectOpenid) isCommand_Body() {}
+
+func (*Command_SetProviderGroups) isCommand_Body() {}
+
+func (*Command_LimitProviderGroups) isCommand_Body() {}
 
 func (*Command_SaveGroup) isCommand_Body() {}
 
@@ -9045,10 +9077,12 @@ type SaveUser struct {
 	FullName      *string                `protobuf:"bytes,3,opt,name=full_name,json=fullName,proto3,oneof" json:"full_name,omitempty"`
 	Email         *string                `protobuf:"bytes,4,opt,name=email,proto3,oneof" json:"email,omitempty"`
 	Disabled      *bool                  `protobuf:"varint,5,opt,name=disabled,proto3,oneof" json:"disabled,omitempty"`
-	Roles         *Names                 `protobuf:"bytes,6,opt,name=roles,proto3" json:"roles,omitempty"`                              // operator, auditor, site-admin:<site>, author:<definition>
-	Groups        *Names                 `protobuf:"bytes,7,opt,name=groups,proto3" json:"groups,omitempty"`                            // that exist
-	MaxJobs       *int64                 `protobuf:"varint,8,opt,name=max_jobs,json=maxJobs,proto3,oneof" json:"max_jobs,omitempty"`    // that wait or run; 0 and -1 as in the record User
-	MaxBytes      *int64                 `protobuf:"varint,9,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"` // of inputs and results; as max_jobs
+	Roles         *Names                 `protobuf:"bytes,6,opt,name=roles,proto3" json:"roles,omitempty"`                                      // operator, auditor, site-admin:<site>, author:<definition>
+	Groups        *Names                 `protobuf:"bytes,7,opt,name=groups,proto3" json:"groups,omitempty"`                                    // that exist
+	MaxJobs       *int64                 `protobuf:"varint,8,opt,name=max_jobs,json=maxJobs,proto3,oneof" json:"max_jobs,omitempty"`            // that wait or run; 0 and -1 as in the record User
+	MaxBytes      *int64                 `protobuf:"varint,9,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`         // of inputs and results; as max_jobs
+	AddGroups     []string               `protobuf:"bytes,1200,rep,name=add_groups,json=addGroups,proto3" json:"add_groups,omitempty"`          // after groups is applied
+	RemoveGroups  []string               `protobuf:"bytes,1201,rep,name=remove_groups,json=removeGroups,proto3" json:"remove_groups,omitempty"` // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9146,6 +9180,221 @@ func (x *SaveUser) GetMaxBytes() int64 {
 	return 0
 }
 
+func (x *SaveUser) GetAddGroups() []string {
+	if x != nil {
+		return x.AddGroups
+	}
+	return nil
+}
+
+func (x *SaveUser) GetRemoveGroups() []string {
+	if x != nil {
+		return x.RemoveGroups
+	}
+	return nil
+}
+
+// GroupMapping is a value of a login provider's claim, and the group that the configuration gives for it.
+type GroupMapping struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Value         string                 `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupMapping) Reset() {
+	*x = GroupMapping{}
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupMapping) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupMapping) ProtoMessage() {}
+
+func (x *GroupMapping) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupMapping.ProtoReflect.Descriptor instead.
+func (*GroupMapping) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *GroupMapping) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *GroupMapping) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+// SetProviderGroups replaces the groups that a login provider has granted to a user. It leaves out those that do not
+// exist, or cannot get members. NOT_FOUND if the user is not connected with the subject.
+type SetProviderGroups struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`                 // see User.oidc_subject
+	Mappings      []*GroupMapping        `protobuf:"bytes,3,rep,name=mappings,proto3" json:"mappings,omitempty"`               // none: the memberships end
+	ValidUs       int64                  `protobuf:"varint,4,opt,name=valid_us,json=validUs,proto3" json:"valid_us,omitempty"` // how long they last from the time of the command
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetProviderGroups) Reset() {
+	*x = SetProviderGroups{}
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetProviderGroups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetProviderGroups) ProtoMessage() {}
+
+func (x *SetProviderGroups) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetProviderGroups.ProtoReflect.Descriptor instead.
+func (*SetProviderGroups) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *SetProviderGroups) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SetProviderGroups) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *SetProviderGroups) GetMappings() []*GroupMapping {
+	if x != nil {
+		return x.Mappings
+	}
+	return nil
+}
+
+func (x *SetProviderGroups) GetValidUs() int64 {
+	if x != nil {
+		return x.ValidUs
+	}
+	return 0
+}
+
+// LimitProviderGroups takes something away from a ProviderGrant, and marks it as lapsed if its end has come. It changes
+// nothing if the user has logged in at the provider again.
+type LimitProviderGroups struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	LoginUs       int64                  `protobuf:"varint,3,opt,name=login_us,json=loginUs,proto3" json:"login_us,omitempty"`            // of the grant
+	EndedValues   []string               `protobuf:"bytes,4,rep,name=ended_values,json=endedValues,proto3" json:"ended_values,omitempty"` // of the mappings to remove
+	ExpiresUs     int64                  `protobuf:"varint,5,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`      // counts if it is set, and before the end of the grant
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitProviderGroups) Reset() {
+	*x = LimitProviderGroups{}
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitProviderGroups) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitProviderGroups) ProtoMessage() {}
+
+func (x *LimitProviderGroups) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitProviderGroups.ProtoReflect.Descriptor instead.
+func (*LimitProviderGroups) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *LimitProviderGroups) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *LimitProviderGroups) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *LimitProviderGroups) GetLoginUs() int64 {
+	if x != nil {
+		return x.LoginUs
+	}
+	return 0
+}
+
+func (x *LimitProviderGroups) GetEndedValues() []string {
+	if x != nil {
+		return x.EndedValues
+	}
+	return nil
+}
+
+func (x *LimitProviderGroups) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
 // ConnectOpenID connects a user with an account at an OpenID Connect provider. EXISTS if that account or the user is
 // connected otherwise. Repeating it changes nothing.
 type ConnectOpenID struct {
@@ -9165,7 +9414,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9177,7 +9426,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9190,7 +9439,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -9264,7 +9513,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9276,7 +9525,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9289,7 +9538,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -9355,7 +9604,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9367,7 +9616,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9380,7 +9629,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AddToken) GetId() string {
@@ -9472,7 +9721,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9484,7 +9733,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9497,7 +9746,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -9525,7 +9774,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9537,7 +9786,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9550,7 +9799,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -9582,7 +9831,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9594,7 +9843,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9607,7 +9856,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -9665,7 +9914,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9677,7 +9926,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9690,7 +9939,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -9732,7 +9981,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9744,7 +9993,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9757,7 +10006,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -9786,7 +10035,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9798,7 +10047,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9811,7 +10060,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -9848,7 +10097,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9860,7 +10109,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9873,7 +10122,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -9923,7 +10172,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9935,7 +10184,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9948,7 +10197,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *StartSession) GetId() string {
@@ -10025,7 +10274,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10037,7 +10286,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10050,7 +10299,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -10078,7 +10327,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10090,7 +10339,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10103,7 +10352,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -10126,7 +10375,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10138,7 +10387,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10151,7 +10400,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -10193,7 +10442,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10205,7 +10454,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10218,7 +10467,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Notice) GetJob() string {
@@ -10248,7 +10497,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10260,7 +10509,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10273,7 +10522,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -10308,7 +10557,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10320,7 +10569,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10333,7 +10582,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -10364,7 +10613,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10376,7 +10625,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10389,7 +10638,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ShareJob) GetId() string {
@@ -10441,7 +10690,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10453,7 +10702,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10466,7 +10715,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *AddLink) GetJob() string {
@@ -10515,7 +10764,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10527,7 +10776,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10540,7 +10789,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -10572,7 +10821,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10584,7 +10833,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10597,7 +10846,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -10646,7 +10895,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10658,7 +10907,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10671,7 +10920,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PutFirst) GetId() string {
@@ -10701,7 +10950,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10713,7 +10962,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10726,7 +10975,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Value) GetName() string {
@@ -10771,7 +11020,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10783,7 +11032,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10796,7 +11045,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -10846,7 +11095,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10858,7 +11107,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10871,7 +11120,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -10907,7 +11156,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10919,7 +11168,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10932,7 +11181,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -10970,7 +11219,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10982,7 +11231,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10995,7 +11244,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -11055,7 +11304,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11067,7 +11316,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11080,7 +11329,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -11236,7 +11485,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11248,7 +11497,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11261,7 +11510,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -11352,7 +11601,7 @@ type SweepLimits struct {
 
 func (x *SweepLimits) Reset() {
 	*x = SweepLimits{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11364,7 +11613,7 @@ func (x *SweepLimits) String() string {
 func (*SweepLimits) ProtoMessage() {}
 
 func (x *SweepLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11377,7 +11626,7 @@ func (x *SweepLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepLimits.ProtoReflect.Descriptor instead.
 func (*SweepLimits) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SweepLimits) GetParallel() uint32 {
@@ -11404,7 +11653,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11416,7 +11665,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11429,7 +11678,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *PassSweep) GetId() string {
@@ -11453,7 +11702,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11465,7 +11714,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11478,7 +11727,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ResetRows) GetId() string {
@@ -11521,7 +11770,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11533,7 +11782,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11546,7 +11795,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *StartRows) GetId() string {
@@ -11582,7 +11831,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11594,7 +11843,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[122]
+	mi := &file_coordinator_command_command_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11607,7 +11856,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -11642,7 +11891,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11654,7 +11903,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[123]
+	mi := &file_coordinator_command_command_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11667,7 +11916,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -11717,7 +11966,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11729,7 +11978,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[124]
+	mi := &file_coordinator_command_command_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11742,7 +11991,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{124}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -11889,7 +12138,7 @@ type FormerAlias struct {
 
 func (x *FormerAlias) Reset() {
 	*x = FormerAlias{}
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11901,7 +12150,7 @@ func (x *FormerAlias) String() string {
 func (*FormerAlias) ProtoMessage() {}
 
 func (x *FormerAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[125]
+	mi := &file_coordinator_command_command_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11914,7 +12163,7 @@ func (x *FormerAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerAlias.ProtoReflect.Descriptor instead.
 func (*FormerAlias) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *FormerAlias) GetId() string {
@@ -11943,7 +12192,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11955,7 +12204,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[126]
+	mi := &file_coordinator_command_command_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11968,7 +12217,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{126}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -12005,7 +12254,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12017,7 +12266,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[127]
+	mi := &file_coordinator_command_command_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12030,7 +12279,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{127}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *StageImport) GetJob() string {
@@ -12073,7 +12322,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12085,7 +12334,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[128]
+	mi := &file_coordinator_command_command_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12098,7 +12347,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{128}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -12136,7 +12385,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12148,7 +12397,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[129]
+	mi := &file_coordinator_command_command_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12161,7 +12410,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{129}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ImportUser) GetName() string {
@@ -12205,7 +12454,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12217,7 +12466,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[130]
+	mi := &file_coordinator_command_command_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12230,7 +12479,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{130}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *FormerUser) GetName() string {
@@ -12273,7 +12522,7 @@ type HoldPackages struct {
 
 func (x *HoldPackages) Reset() {
 	*x = HoldPackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12285,7 +12534,7 @@ func (x *HoldPackages) String() string {
 func (*HoldPackages) ProtoMessage() {}
 
 func (x *HoldPackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[131]
+	mi := &file_coordinator_command_command_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12298,7 +12547,7 @@ func (x *HoldPackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldPackages.ProtoReflect.Descriptor instead.
 func (*HoldPackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{131}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *HoldPackages) GetLock() string {
@@ -12334,7 +12583,7 @@ type ReleasePackages struct {
 
 func (x *ReleasePackages) Reset() {
 	*x = ReleasePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12346,7 +12595,7 @@ func (x *ReleasePackages) String() string {
 func (*ReleasePackages) ProtoMessage() {}
 
 func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[132]
+	mi := &file_coordinator_command_command_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12359,7 +12608,7 @@ func (x *ReleasePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePackages.ProtoReflect.Descriptor instead.
 func (*ReleasePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{132}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ReleasePackages) GetOwner() string {
@@ -12394,7 +12643,7 @@ type DeletePackages struct {
 
 func (x *DeletePackages) Reset() {
 	*x = DeletePackages{}
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12406,7 +12655,7 @@ func (x *DeletePackages) String() string {
 func (*DeletePackages) ProtoMessage() {}
 
 func (x *DeletePackages) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[133]
+	mi := &file_coordinator_command_command_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12419,7 +12668,7 @@ func (x *DeletePackages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePackages.ProtoReflect.Descriptor instead.
 func (*DeletePackages) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{133}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DeletePackages) GetName() string {
@@ -12448,7 +12697,7 @@ type FolderPart struct {
 
 func (x *FolderPart) Reset() {
 	*x = FolderPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12460,7 +12709,7 @@ func (x *FolderPart) String() string {
 func (*FolderPart) ProtoMessage() {}
 
 func (x *FolderPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[134]
+	mi := &file_coordinator_command_command_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12473,7 +12722,7 @@ func (x *FolderPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderPart.ProtoReflect.Descriptor instead.
 func (*FolderPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{134}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *FolderPart) GetSet() string {
@@ -12510,7 +12759,7 @@ type StoreSources struct {
 
 func (x *StoreSources) Reset() {
 	*x = StoreSources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12522,7 +12771,7 @@ func (x *StoreSources) String() string {
 func (*StoreSources) ProtoMessage() {}
 
 func (x *StoreSources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[135]
+	mi := &file_coordinator_command_command_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12535,7 +12784,7 @@ func (x *StoreSources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreSources.ProtoReflect.Descriptor instead.
 func (*StoreSources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{135}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StoreSources) GetName() string {
@@ -12620,7 +12869,7 @@ type SignScript struct {
 
 func (x *SignScript) Reset() {
 	*x = SignScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12632,7 +12881,7 @@ func (x *SignScript) String() string {
 func (*SignScript) ProtoMessage() {}
 
 func (x *SignScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[136]
+	mi := &file_coordinator_command_command_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12645,7 +12894,7 @@ func (x *SignScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript.ProtoReflect.Descriptor instead.
 func (*SignScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SignScript) GetName() string {
@@ -12681,7 +12930,7 @@ type ExpireScript struct {
 
 func (x *ExpireScript) Reset() {
 	*x = ExpireScript{}
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12693,7 +12942,7 @@ func (x *ExpireScript) String() string {
 func (*ExpireScript) ProtoMessage() {}
 
 func (x *ExpireScript) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[137]
+	mi := &file_coordinator_command_command_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12706,7 +12955,7 @@ func (x *ExpireScript) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireScript.ProtoReflect.Descriptor instead.
 func (*ExpireScript) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{137}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ExpireScript) GetName() string {
@@ -12739,7 +12988,7 @@ type After_Condition struct {
 
 func (x *After_Condition) Reset() {
 	*x = After_Condition{}
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12751,7 +13000,7 @@ func (x *After_Condition) String() string {
 func (*After_Condition) ProtoMessage() {}
 
 func (x *After_Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[138]
+	mi := &file_coordinator_command_command_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12785,7 +13034,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12797,7 +13046,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[139]
+	mi := &file_coordinator_command_command_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12810,7 +13059,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{123, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -12845,7 +13094,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[140]
+	mi := &file_coordinator_command_command_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12857,7 +13106,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[140]
+	mi := &file_coordinator_command_command_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12870,7 +13119,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{122, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{125, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -12904,7 +13153,7 @@ type SignScript_Request struct {
 
 func (x *SignScript_Request) Reset() {
 	*x = SignScript_Request{}
-	mi := &file_coordinator_command_command_proto_msgTypes[141]
+	mi := &file_coordinator_command_command_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12916,7 +13165,7 @@ func (x *SignScript_Request) String() string {
 func (*SignScript_Request) ProtoMessage() {}
 
 func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[141]
+	mi := &file_coordinator_command_command_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12929,7 +13178,7 @@ func (x *SignScript_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignScript_Request.ProtoReflect.Descriptor instead.
 func (*SignScript_Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{136, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{139, 0}
 }
 
 func (x *SignScript_Request) GetSha256() string {
@@ -12985,7 +13234,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\xe75\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\x1a google/protobuf/descriptor.proto\"\xad7\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -13052,7 +13301,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\aretract\x18F \x01(\v2\x1b.consort.command.v1.RetractH\x00R\aretract\x12;\n" +
 	"\tmark_seen\x18P \x01(\v2\x1c.consort.command.v1.MarkSeenH\x00R\bmarkSeen\x12;\n" +
 	"\tsave_user\x18d \x01(\v2\x1c.consort.command.v1.SaveUserH\x00R\bsaveUser\x12J\n" +
-	"\x0econnect_openid\x18m \x01(\v2!.consort.command.v1.ConnectOpenIDH\x00R\rconnectOpenid\x12>\n" +
+	"\x0econnect_openid\x18m \x01(\v2!.consort.command.v1.ConnectOpenIDH\x00R\rconnectOpenid\x12^\n" +
+	"\x13set_provider_groups\x18\xb0\t \x01(\v2%.consort.command.v1.SetProviderGroupsB\x04\x80\xb5\x18\x0fH\x00R\x11setProviderGroups\x12d\n" +
+	"\x15limit_provider_groups\x18\xb1\t \x01(\v2'.consort.command.v1.LimitProviderGroupsB\x04\x80\xb5\x18\x0fH\x00R\x13limitProviderGroups\x12>\n" +
 	"\n" +
 	"save_group\x18e \x01(\v2\x1d.consort.command.v1.SaveGroupH\x00R\tsaveGroup\x12;\n" +
 	"\tadd_token\x18f \x01(\v2\x1c.consort.command.v1.AddTokenH\x00R\baddToken\x12D\n" +
@@ -13812,7 +14063,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bMarkSeen\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1d\n" +
 	"\x05Names\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\xfa\x02\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xcc\x03\n" +
 	"\bSaveUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12 \n" +
@@ -13822,14 +14073,32 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05roles\x18\x06 \x01(\v2\x19.consort.command.v1.NamesR\x05roles\x121\n" +
 	"\x06groups\x18\a \x01(\v2\x19.consort.command.v1.NamesR\x06groups\x12\x1e\n" +
 	"\bmax_jobs\x18\b \x01(\x03H\x03R\amaxJobs\x88\x01\x01\x12 \n" +
-	"\tmax_bytes\x18\t \x01(\x03H\x04R\bmaxBytes\x88\x01\x01B\f\n" +
+	"\tmax_bytes\x18\t \x01(\x03H\x04R\bmaxBytes\x88\x01\x01\x12$\n" +
+	"\n" +
+	"add_groups\x18\xb0\t \x03(\tB\x04\x80\xb5\x18\x0fR\taddGroups\x12*\n" +
+	"\rremove_groups\x18\xb1\t \x03(\tB\x04\x80\xb5\x18\x0fR\fremoveGroupsB\f\n" +
 	"\n" +
 	"_full_nameB\b\n" +
 	"\x06_emailB\v\n" +
 	"\t_disabledB\v\n" +
 	"\t_max_jobsB\f\n" +
 	"\n" +
-	"_max_bytes\"\xfa\x01\n" +
+	"_max_bytes\":\n" +
+	"\fGroupMapping\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\tR\x05value\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\"\x9a\x01\n" +
+	"\x11SetProviderGroups\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12<\n" +
+	"\bmappings\x18\x03 \x03(\v2 .consort.command.v1.GroupMappingR\bmappings\x12\x19\n" +
+	"\bvalid_us\x18\x04 \x01(\x03R\avalidUs\"\x9e\x01\n" +
+	"\x13LimitProviderGroups\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x19\n" +
+	"\blogin_us\x18\x03 \x01(\x03R\aloginUs\x12!\n" +
+	"\fended_values\x18\x04 \x03(\tR\vendedValues\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x05 \x01(\x03R\texpiresUs\"\xfa\x01\n" +
 	"\rConnectOpenID\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
@@ -14189,7 +14458,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 142)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 145)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                      // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                      // 1: consort.command.v1.Remove.Kind
@@ -14289,61 +14558,64 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*MarkSeen)(nil),                      // 95: consort.command.v1.MarkSeen
 	(*Names)(nil),                         // 96: consort.command.v1.Names
 	(*SaveUser)(nil),                      // 97: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),                 // 98: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),                     // 99: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                      // 100: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),            // 101: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),                   // 102: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),                     // 103: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),                   // 104: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),                   // 105: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),                    // 106: consort.command.v1.InviteUser
-	(*SetPassword)(nil),                   // 107: consort.command.v1.SetPassword
-	(*StartSession)(nil),                  // 108: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),                // 109: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),                   // 110: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),                  // 111: consort.command.v1.MarkNotified
-	(*Notice)(nil),                        // 112: consort.command.v1.Notice
-	(*SetWebhook)(nil),                    // 113: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),                     // 114: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                      // 115: consort.command.v1.ShareJob
-	(*AddLink)(nil),                       // 116: consort.command.v1.AddLink
-	(*RevokeLink)(nil),                    // 117: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),                     // 118: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                      // 119: consort.command.v1.PutFirst
-	(*Value)(nil),                         // 120: consort.command.v1.Value
-	(*BeginUpload)(nil),                   // 121: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),                  // 122: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),                  // 123: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),                // 124: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),                     // 125: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),                   // 126: consort.command.v1.ChangeSweep
-	(*SweepLimits)(nil),                   // 127: consort.command.v1.SweepLimits
-	(*PassSweep)(nil),                     // 128: consort.command.v1.PassSweep
-	(*ResetRows)(nil),                     // 129: consort.command.v1.ResetRows
-	(*StartRows)(nil),                     // 130: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),                    // 131: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),                    // 132: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),                   // 133: consort.command.v1.ImportedJob
-	(*FormerAlias)(nil),                   // 134: consort.command.v1.FormerAlias
-	(*ImportedPart)(nil),                  // 135: consort.command.v1.ImportedPart
-	(*StageImport)(nil),                   // 136: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),                 // 137: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),                    // 138: consort.command.v1.ImportUser
-	(*FormerUser)(nil),                    // 139: consort.command.v1.FormerUser
-	(*HoldPackages)(nil),                  // 140: consort.command.v1.HoldPackages
-	(*ReleasePackages)(nil),               // 141: consort.command.v1.ReleasePackages
-	(*DeletePackages)(nil),                // 142: consort.command.v1.DeletePackages
-	(*FolderPart)(nil),                    // 143: consort.command.v1.FolderPart
-	(*StoreSources)(nil),                  // 144: consort.command.v1.StoreSources
-	(*SignScript)(nil),                    // 145: consort.command.v1.SignScript
-	(*ExpireScript)(nil),                  // 146: consort.command.v1.ExpireScript
-	(*After_Condition)(nil),               // 147: consort.command.v1.After.Condition
-	(*ResetRows_Row)(nil),                 // 148: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),             // 149: consort.command.v1.RowOfSweep.Source
-	(*SignScript_Request)(nil),            // 150: consort.command.v1.SignScript.Request
-	(*descriptorpb.FieldOptions)(nil),     // 151: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 152: google.protobuf.EnumValueOptions
+	(*GroupMapping)(nil),                  // 98: consort.command.v1.GroupMapping
+	(*SetProviderGroups)(nil),             // 99: consort.command.v1.SetProviderGroups
+	(*LimitProviderGroups)(nil),           // 100: consort.command.v1.LimitProviderGroups
+	(*ConnectOpenID)(nil),                 // 101: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),                     // 102: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                      // 103: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),            // 104: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),                   // 105: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),                     // 106: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),                   // 107: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),                   // 108: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),                    // 109: consort.command.v1.InviteUser
+	(*SetPassword)(nil),                   // 110: consort.command.v1.SetPassword
+	(*StartSession)(nil),                  // 111: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),                // 112: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),                   // 113: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),                  // 114: consort.command.v1.MarkNotified
+	(*Notice)(nil),                        // 115: consort.command.v1.Notice
+	(*SetWebhook)(nil),                    // 116: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),                     // 117: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                      // 118: consort.command.v1.ShareJob
+	(*AddLink)(nil),                       // 119: consort.command.v1.AddLink
+	(*RevokeLink)(nil),                    // 120: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),                     // 121: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                      // 122: consort.command.v1.PutFirst
+	(*Value)(nil),                         // 123: consort.command.v1.Value
+	(*BeginUpload)(nil),                   // 124: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),                  // 125: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),                  // 126: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),                // 127: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),                     // 128: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),                   // 129: consort.command.v1.ChangeSweep
+	(*SweepLimits)(nil),                   // 130: consort.command.v1.SweepLimits
+	(*PassSweep)(nil),                     // 131: consort.command.v1.PassSweep
+	(*ResetRows)(nil),                     // 132: consort.command.v1.ResetRows
+	(*StartRows)(nil),                     // 133: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),                    // 134: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),                    // 135: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),                   // 136: consort.command.v1.ImportedJob
+	(*FormerAlias)(nil),                   // 137: consort.command.v1.FormerAlias
+	(*ImportedPart)(nil),                  // 138: consort.command.v1.ImportedPart
+	(*StageImport)(nil),                   // 139: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),                 // 140: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),                    // 141: consort.command.v1.ImportUser
+	(*FormerUser)(nil),                    // 142: consort.command.v1.FormerUser
+	(*HoldPackages)(nil),                  // 143: consort.command.v1.HoldPackages
+	(*ReleasePackages)(nil),               // 144: consort.command.v1.ReleasePackages
+	(*DeletePackages)(nil),                // 145: consort.command.v1.DeletePackages
+	(*FolderPart)(nil),                    // 146: consort.command.v1.FolderPart
+	(*StoreSources)(nil),                  // 147: consort.command.v1.StoreSources
+	(*SignScript)(nil),                    // 148: consort.command.v1.SignScript
+	(*ExpireScript)(nil),                  // 149: consort.command.v1.ExpireScript
+	(*After_Condition)(nil),               // 150: consort.command.v1.After.Condition
+	(*ResetRows_Row)(nil),                 // 151: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),             // 152: consort.command.v1.RowOfSweep.Source
+	(*SignScript_Request)(nil),            // 153: consort.command.v1.SignScript.Request
+	(*descriptorpb.FieldOptions)(nil),     // 154: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 155: google.protobuf.EnumValueOptions
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	11,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -14385,166 +14657,169 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	93,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	35,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
 	74,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	121, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	122, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	123, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	124, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	125, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	126, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
 	94,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
 	95,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
 	97,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	98,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	99,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	100, // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	102, // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	103, // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	107, // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	108, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	109, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	106, // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	115, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	116, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	117, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	104, // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	105, // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	110, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	111, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	113, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	114, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	118, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	119, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	28,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	25,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	26,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	27,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	140, // 69: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
-	141, // 70: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
-	142, // 71: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
-	145, // 72: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
-	146, // 73: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
-	144, // 74: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
-	82,  // 75: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
-	32,  // 76: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	33,  // 77: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	124, // 78: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	125, // 79: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	126, // 80: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	128, // 81: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	129, // 82: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	130, // 83: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	54,  // 84: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	55,  // 85: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	101, // 86: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	132, // 87: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	136, // 88: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	138, // 89: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	20,  // 90: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	40,  // 91: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	41,  // 92: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
-	0,   // 93: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	137, // 94: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	13,  // 95: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 96: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	22,  // 97: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	29,  // 98: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	143, // 99: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
-	2,   // 100: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 101: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	34,  // 102: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	31,  // 103: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	30,  // 104: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	44,  // 105: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
-	44,  // 106: consort.command.v1.ResolveJob.left_to_slurm:type_name -> consort.command.v1.After
-	30,  // 107: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	70,  // 108: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	29,  // 109: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	39,  // 110: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	29,  // 111: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	30,  // 112: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	36,  // 113: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	38,  // 114: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	42,  // 115: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	131, // 116: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	44,  // 117: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
-	147, // 118: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
-	29,  // 119: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	30,  // 120: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	36,  // 121: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	42,  // 122: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	44,  // 123: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
-	56,  // 124: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	53,  // 125: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	58,  // 126: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	59,  // 127: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	60,  // 128: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	62,  // 129: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	63,  // 130: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	68,  // 131: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
-	66,  // 132: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
-	65,  // 133: consort.command.v1.Facts.secrets:type_name -> consort.command.v1.SecretSearch
-	70,  // 134: consort.command.v1.SecretSearch.logs:type_name -> consort.command.v1.File
-	67,  // 135: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
-	64,  // 136: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	4,   // 137: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
-	70,  // 138: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	73,  // 139: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
-	5,   // 140: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	70,  // 141: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	79,  // 142: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	64,  // 143: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	61,  // 144: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	64,  // 145: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 146: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	79,  // 147: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	77,  // 148: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
-	37,  // 149: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	79,  // 150: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
-	78,  // 151: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
-	79,  // 152: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
-	72,  // 153: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	120, // 154: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	64,  // 155: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 156: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	79,  // 157: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	85,  // 158: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	43,  // 159: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	96,  // 160: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	96,  // 161: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	6,   // 162: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	112, // 163: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	6,   // 164: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	7,   // 165: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	70,  // 166: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	70,  // 167: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	70,  // 168: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	29,  // 169: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	127, // 170: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
-	115, // 171: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	127, // 172: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
-	148, // 173: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	43,  // 174: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	149, // 175: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	133, // 176: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	43,  // 177: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	59,  // 178: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	72,  // 179: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	135, // 180: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	134, // 181: consort.command.v1.ImportedJob.aliases:type_name -> consort.command.v1.FormerAlias
-	30,  // 182: consort.command.v1.ImportedJob.spares:type_name -> consort.command.v1.Input
-	70,  // 183: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	70,  // 184: consort.command.v1.ImportedPart.gone:type_name -> consort.command.v1.File
-	135, // 185: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	8,   // 186: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	139, // 187: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	100, // 188: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	70,  // 189: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
-	150, // 190: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
-	45,  // 191: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
-	151, // 192: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
-	152, // 193: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
-	194, // [194:194] is the sub-list for method output_type
-	194, // [194:194] is the sub-list for method input_type
-	194, // [194:194] is the sub-list for extension type_name
-	192, // [192:194] is the sub-list for extension extendee
-	0,   // [0:192] is the sub-list for field type_name
+	101, // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	99,  // 46: consort.command.v1.Command.set_provider_groups:type_name -> consort.command.v1.SetProviderGroups
+	100, // 47: consort.command.v1.Command.limit_provider_groups:type_name -> consort.command.v1.LimitProviderGroups
+	102, // 48: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	103, // 49: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	105, // 50: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	106, // 51: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	110, // 52: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	111, // 53: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	112, // 54: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	109, // 55: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	118, // 56: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	119, // 57: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	120, // 58: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	107, // 59: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	108, // 60: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	113, // 61: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	114, // 62: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	116, // 63: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	117, // 64: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	121, // 65: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	122, // 66: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	28,  // 67: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	25,  // 68: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	26,  // 69: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	27,  // 70: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	143, // 71: consort.command.v1.Command.hold_packages:type_name -> consort.command.v1.HoldPackages
+	144, // 72: consort.command.v1.Command.release_packages:type_name -> consort.command.v1.ReleasePackages
+	145, // 73: consort.command.v1.Command.delete_packages:type_name -> consort.command.v1.DeletePackages
+	148, // 74: consort.command.v1.Command.sign_script:type_name -> consort.command.v1.SignScript
+	149, // 75: consort.command.v1.Command.expire_script:type_name -> consort.command.v1.ExpireScript
+	147, // 76: consort.command.v1.Command.store_sources:type_name -> consort.command.v1.StoreSources
+	82,  // 77: consort.command.v1.Command.limit_personal_sites:type_name -> consort.command.v1.LimitPersonalSites
+	32,  // 78: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	33,  // 79: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	127, // 80: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	128, // 81: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	129, // 82: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	131, // 83: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	132, // 84: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	133, // 85: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	54,  // 86: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	55,  // 87: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	104, // 88: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	135, // 89: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	139, // 90: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	141, // 91: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	20,  // 92: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	40,  // 93: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	41,  // 94: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 95: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	140, // 96: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	13,  // 97: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 98: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	22,  // 99: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	29,  // 100: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	146, // 101: consort.command.v1.PublishDefinition.folder:type_name -> consort.command.v1.FolderPart
+	2,   // 102: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 103: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	34,  // 104: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	31,  // 105: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	30,  // 106: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	44,  // 107: consort.command.v1.ResolveJob.after:type_name -> consort.command.v1.After
+	44,  // 108: consort.command.v1.ResolveJob.left_to_slurm:type_name -> consort.command.v1.After
+	30,  // 109: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	70,  // 110: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	29,  // 111: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	39,  // 112: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	29,  // 113: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	30,  // 114: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	36,  // 115: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	38,  // 116: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	42,  // 117: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	134, // 118: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	44,  // 119: consort.command.v1.CreateJob.after:type_name -> consort.command.v1.After
+	150, // 120: consort.command.v1.After.all:type_name -> consort.command.v1.After.Condition
+	29,  // 121: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	30,  // 122: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	36,  // 123: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	42,  // 124: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	44,  // 125: consort.command.v1.UpdateJob.after:type_name -> consort.command.v1.After
+	56,  // 126: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	53,  // 127: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	58,  // 128: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	59,  // 129: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	60,  // 130: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	62,  // 131: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	63,  // 132: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	68,  // 133: consort.command.v1.Facts.site_files:type_name -> consort.command.v1.SiteFile
+	66,  // 134: consort.command.v1.Facts.files:type_name -> consort.command.v1.AttemptFiles
+	65,  // 135: consort.command.v1.Facts.secrets:type_name -> consort.command.v1.SecretSearch
+	70,  // 136: consort.command.v1.SecretSearch.logs:type_name -> consort.command.v1.File
+	67,  // 137: consort.command.v1.AttemptFiles.home:type_name -> consort.command.v1.HomeArchive
+	64,  // 138: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	4,   // 139: consort.command.v1.File.change:type_name -> consort.command.v1.File.Change
+	70,  // 140: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	73,  // 141: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	5,   // 142: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	70,  // 143: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	79,  // 144: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	64,  // 145: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	61,  // 146: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	64,  // 147: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 148: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 149: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 150: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	37,  // 151: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	79,  // 152: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	78,  // 153: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	79,  // 154: consort.command.v1.Checkpoint.results:type_name -> consort.command.v1.Manifest
+	72,  // 155: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	123, // 156: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	64,  // 157: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 158: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	79,  // 159: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	85,  // 160: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	43,  // 161: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	96,  // 162: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	96,  // 163: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	98,  // 164: consort.command.v1.SetProviderGroups.mappings:type_name -> consort.command.v1.GroupMapping
+	6,   // 165: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	115, // 166: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	6,   // 167: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	7,   // 168: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	70,  // 169: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	70,  // 170: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	70,  // 171: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	29,  // 172: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	130, // 173: consort.command.v1.SaveSweep.limits:type_name -> consort.command.v1.SweepLimits
+	118, // 174: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	130, // 175: consort.command.v1.ChangeSweep.limits:type_name -> consort.command.v1.SweepLimits
+	151, // 176: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	43,  // 177: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	152, // 178: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	136, // 179: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	43,  // 180: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	59,  // 181: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	72,  // 182: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	138, // 183: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	137, // 184: consort.command.v1.ImportedJob.aliases:type_name -> consort.command.v1.FormerAlias
+	30,  // 185: consort.command.v1.ImportedJob.spares:type_name -> consort.command.v1.Input
+	70,  // 186: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	70,  // 187: consort.command.v1.ImportedPart.gone:type_name -> consort.command.v1.File
+	138, // 188: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	8,   // 189: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	142, // 190: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	103, // 191: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	70,  // 192: consort.command.v1.HoldPackages.files:type_name -> consort.command.v1.File
+	153, // 193: consort.command.v1.SignScript.requests:type_name -> consort.command.v1.SignScript.Request
+	45,  // 194: consort.command.v1.After.Condition.any:type_name -> consort.command.v1.Dependency
+	154, // 195: consort.command.v1.level:extendee -> google.protobuf.FieldOptions
+	155, // 196: consort.command.v1.value_level:extendee -> google.protobuf.EnumValueOptions
+	197, // [197:197] is the sub-list for method output_type
+	197, // [197:197] is the sub-list for method input_type
+	197, // [197:197] is the sub-list for extension type_name
+	195, // [195:197] is the sub-list for extension extendee
+	0,   // [0:195] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -14599,6 +14874,8 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_MarkSeen)(nil),
 		(*Command_SaveUser)(nil),
 		(*Command_ConnectOpenid)(nil),
+		(*Command_SetProviderGroups)(nil),
+		(*Command_LimitProviderGroups)(nil),
 		(*Command_SaveGroup)(nil),
 		(*Command_AddToken)(nil),
 		(*Command_RevokeToken)(nil),
@@ -14652,18 +14929,18 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[37].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[55].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[88].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[90].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[102].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[116].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[117].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[118].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[93].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[105].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[119].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[120].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[121].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   142,
+			NumMessages:   145,
 			NumExtensions: 2,
 			NumServices:   0,
 		},

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"consort/coordinator/openid/openidtest"
 )
 
 // Browser opens pages as a browser does, with cookies.
@@ -79,6 +81,14 @@ func (b *Browser) Login(token string) *Browser {
 	b.t.Helper()
 	b.Submit("/login", "token", token)
 	return b
+}
+
+// LoginAt logs in at the provider of [openid], as the person that the provider has now. It returns the answer to the
+// browser's return from there.
+func (b *Browser) LoginAt(p *openidtest.Provider) *Answer {
+	b.t.Helper()
+	there := b.Send(Request{Method: "GET", Path: "/login/openid"}).Header.Get("Location")
+	return b.Send(Request{Method: "GET", Path: "/login/openid/callback?" + p.LogIn(there).Encode()})
 }
 
 // CheckHas checks that a page has each of some texts.

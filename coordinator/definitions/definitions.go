@@ -267,7 +267,8 @@ func (s *Service) OfJob(name, version string) (*definition.Definition, error) {
 func (s *Service) Find(p auth.Principal, ref string) (*Published, error) {
 	e, err := s.Get(ref)
 	if err == nil && !s.mayRead(p, e.Record) {
-		return nil, fmt.Errorf("%w: %q", ErrNotFound, ref)
+		mayRead := func(renewed auth.Principal) bool { return s.mayRead(renewed, e.Record) }
+		return nil, s.guard.Refuse(p, fmt.Errorf("%w: %q", ErrNotFound, ref), mayRead)
 	}
 	return e, err
 }

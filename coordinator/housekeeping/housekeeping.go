@@ -75,6 +75,8 @@ type Config struct {
 
 	// Needed returns what the rows of sweeps will use when they get their jobs. Default: nothing.
 	Needed func() (state.Needed, error)
+	// Memberships may be nil.
+	Memberships Memberships
 }
 
 func (c *Config) setDefaults() {
@@ -94,6 +96,7 @@ func (c *Config) setDefaults() {
 type Housekeeper struct {
 	cfg     Config
 	dates   dates
+	groups  groupReview
 	cleaned time.Time // when removeStrayFiles last ran
 }
 
@@ -107,10 +110,11 @@ func New(cfg Config) *Housekeeper {
 func (h *Housekeeper) Run(ctx context.Context) {
 	h.dates.beginTerm()
 	defer h.dates.endTerm()
+	h.groups = groupReview{}
 	deadlines := make(chan struct{})
 	go func() {
 		defer close(deadlines)
-		h.cfg.Hub.Repeat(ctx, watch.All, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent))
+		h.cfg.Hub.Repeat(ctx, watch.All, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent, h.lapseGroups))
 	}()
 	h.cfg.Hub.Repeat(ctx, watch.All, pause, h.cfg.Now,
 		h.round(h.migrate, h.countStoredUse, h.archive, h.purge, h.expireScripts, h.removeUnreferenced, h.removeStray))

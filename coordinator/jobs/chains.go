@@ -69,13 +69,14 @@ func (c *Chains) take() (events []state.Event) {
 
 // chainRun is the work of one term.
 type chainRun struct {
-	s      *Service
-	queue  []string            // jobs to look at
-	queued map[string]bool     // those in queue, and those to look at again when their worker is done
-	busy   map[string]bool     // a worker has them
-	full   map[string][]string // by owner: jobs that have errNoRoom, oldest first
-	later  map[string]time.Time
-	sweeps map[string]sweepWork // as their followers saw them last; only those with work
+	s       *Service
+	queue   []string            // jobs to look at
+	queued  map[string]bool     // those in queue, and those to look at again when their worker is done
+	busy    map[string]bool     // a worker has them
+	full    map[string][]string // by owner: jobs that have errNoRoom, oldest first
+	noRight map[string]bool     // jobs that have errNoRight
+	later   map[string]time.Time
+	sweeps  map[string]sweepWork // as their followers saw them last; only those with work
 }
 
 // sweepWork changes when a sweep that has work may have taken jobs out of rows.
@@ -88,6 +89,7 @@ type sweepWork struct {
 type followed struct {
 	job, owner string
 	err        error
+	rights     uint64 // version of the accounts before the job was read
 }
 
 // allFollowers in place of a job means all jobs that have sources.
@@ -102,7 +104,7 @@ func (s *Service) RunChains(ctx context.Context) {
 	defer workers.Wait()
 
 	r := &chainRun{s: s, queued: map[string]bool{}, busy: map[string]bool{}, full: map[string][]string{},
-		later: map[string]time.Time{}, sweeps: map[string]sweepWork{}}
+		later: map[string]time.Time{}, sweeps: map[string]sweepWork{}, noRight: map[string]bool{}}
 	r.addFollowers(nil)
 	var due <-chan time.Time
 	for {
@@ -111,8 +113,9 @@ func (s *Service) RunChains(ctx context.Context) {
 			r.queue, r.busy[id] = r.queue[1:], true
 			delete(r.queued, id)
 			workers.Go(func() {
+				rights := s.cfg.Accounts.RightsVersion()
 				owner, err := s.follow(ctx, id)
-				done <- followed{id, owner, err}
+				done <- followed{id, owner, err, rights}
 			})
 		}
 		if due == nil && len(r.later) > 0 {
@@ -169,7 +172,8 @@ func (r *chainRun) addEvents(events []state.Event) {
 		if makesRoom(e) && e.Replaces != "" {
 			r.addReplaced(sources, e.Replaces)
 		}
-		if e.Kind == state.AccountEvent { // a limit may have risen
+		if e.Kind == state.AccountEvent { // a limit may have risen, or a right be back
+			r.releaseNoRight()
 			for owner := range r.full {
 				r.release(owner)
 			}
@@ -254,6 +258,8 @@ func (r *chainRun) finish(f followed) {
 		if i, found := slices.BinarySearch(r.full[f.owner], f.job); !found {
 			r.full[f.owner] = slices.Insert(r.full[f.owner], i, f.job)
 		}
+	case errors.Is(err, errNoRight):
+		r.noteNoRight(f.job, f.rights)
 	case err == nil, errors.Is(err, command.ErrIllegalPhase):
 	case errors.Is(err, errUnsure), errors.Is(err, command.ErrChanged):
 		r.later[f.job] = time.Now()

@@ -135,6 +135,8 @@ func (s *Service) jobInput(
 	j, err := s.Get(ctx, p, "", job)
 	const noJob = "there is no job %s that you may read"
 	switch {
+	case auth.IsLapsed(err):
+		return nil, err
 	case errors.Is(err, auth.ErrUnauthenticated):
 		return nil, hidden(invalidInput(declared.Name, noJob, job))
 	case errors.Is(err, command.ErrNotFound), errors.Is(err, auth.ErrForbidden):

@@ -194,7 +194,9 @@ func (s *Service) renewal(f *follower) *command.CreateJob {
 		}
 		body.Inputs = append(body.Inputs, in)
 	}
-	if s.cfg.Guard.Allow(f.owner, auth.CreateJob, auth.Definition(f.Definition)) != nil {
+	code := auth.Definition(f.Definition)
+	waitsForRight := s.cfg.Guard.Admit(f.Owner, code) != nil // as the new job does, like any other
+	if !waitsForRight && s.cfg.Guard.Allow(f.owner, auth.CreateJob, code) != nil {
 		body.Failure = "you may not run " + ids.ShortName(f.Definition) + " any more"
 	}
 	return body

@@ -38,6 +38,7 @@ type follower struct {
 	owner   auth.Principal
 	outlook *outlook // nil if nothing is to be done
 	readUs  int64    // cluster time of the state that was read
+	lapse   error    // see spareIfLapsed
 }
 
 // hasNewSources reports whether jobs that a job waits for were replaced.
@@ -86,6 +87,12 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 	if f.outlook, err = s.outlookOf(v, f, f.spec.Inputs); err != nil {
 		return err
 	}
+	if f.outlook.failure != "" {
+		s.spareIfLapsed(v, f)
+	}
+	if f.lapse != nil {
+		return nil
+	}
 	if !f.outlook.pending {
 		return checkGivenUp(v, f)
 	}
@@ -116,6 +123,8 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 // resolve lets a job that waits fail, start, or keep waiting.
 func (s *Service) resolve(ctx context.Context, f *follower) error {
 	switch o := f.outlook; {
+	case f.lapse != nil:
+		return s.awaitRight(ctx, f, f.lapse)
 	case o.failure != "" && o.inputs != nil && f.hasNewSources(): // it must follow the job that has failed last
 		return s.keepWaiting(ctx, f, f.Reason)
 	case o.failure != "":
@@ -168,6 +177,9 @@ func (s *Service) keepWaiting(ctx context.Context, f *follower, reason string) e
 func (s *Service) start(ctx context.Context, f *follower) error {
 	if f.hasNewSources() { // Spec.Asked must name the jobs that it uses
 		return s.keepWaiting(ctx, f, f.outlook.reason)
+	}
+	if refusal := s.cfg.Guard.Admit(f.Owner, auth.Definition(f.Definition)); refusal != nil {
+		return s.awaitRight(ctx, f, refusal)
 	}
 	if s.cfg.Guard.Allow(f.owner, auth.CreateJob, auth.Definition(f.Definition)) != nil {
 		return fmt.Errorf("%w: you may not run %s any more", command.ErrInvalid, ids.ShortName(f.Definition))

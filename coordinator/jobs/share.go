@@ -84,6 +84,9 @@ func (s *Service) AddLink(
 	if days < 0 || days > MaxLinkDays {
 		return nil, "", fmt.Errorf("%w: a link can be valid for 1 to %d days", command.ErrInvalid, MaxLinkDays)
 	}
+	if err := s.checkLinkWorks(ctx, p, id); err != nil {
+		return nil, "", err
+	}
 	name := rand.Text()[:10]
 	secret = name + rand.Text() // so the owner sees which link an address is
 	sum := sha256.Sum256([]byte(secret))
@@ -94,6 +97,27 @@ func (s *Service) AddLink(
 	return link, secret, s.changeSharing(ctx, p, id, &command.AddLink{
 		Job: id, Id: link.Id, Sha256: link.Sha256, ExpiresUs: link.ExpiresUs, Transfers: transfers,
 	})
+}
+
+// checkLinkWorks refuses a link that would open nothing, because the job's owner is disabled or removed.
+func (s *Service) checkLinkWorks(ctx context.Context, p auth.Principal, id string) error {
+	if _, err := s.Sharing(ctx, p, id); err != nil {
+		return err
+	}
+	j, err := s.Head(ctx, p, "", id)
+	if err != nil {
+		return err
+	}
+	const advice = "share the job with users or groups instead"
+	switch owner := s.cfg.Accounts.User(j.Owner); {
+	case owner.GetRemovedUs() > 0:
+		return fmt.Errorf("%w: links to the jobs of %s do not work, because this user was removed; %s",
+			command.ErrInvalid, j.Owner, advice)
+	case owner.GetDisabled():
+		return fmt.Errorf("%w: links to the jobs of %s do not work while this user is disabled; enable the user, or %s",
+			command.ErrInvalid, j.Owner, advice)
+	}
+	return nil
 }
 
 // RevokeLink ends a link at once.

@@ -25,6 +25,10 @@ type attempt struct {
 	// These are set while the user is asked to confirm the identity.
 	Subject string `json:",omitempty"` // without the issuer
 	Email   string `json:",omitempty"` // verified
+	// Groups has the shortValue of each mapped value of the groups claim. They last until GroupsEnd.
+	Groups        []string  `json:",omitempty"`
+	GroupsEnd     time.Time `json:",omitzero"`
+	GroupsUnknown bool      `json:",omitempty"`
 }
 
 // Each step of a login has its own keys, so that the cookie of one step is worth nothing in the other.

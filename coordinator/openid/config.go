@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // Config is the configuration of a provider.
@@ -22,6 +23,12 @@ type Config struct {
 	RequireValues []string
 	// CreateUsers gives a new user an account at the first login.
 	CreateUsers bool
+
+	// A login makes a user a member of the groups that Groups has for the values of the claim GroupsClaim. The
+	// memberships last for GroupsValid; default: DefaultGroupsValid.
+	GroupsClaim string
+	Groups      map[string]string
+	GroupsValid time.Duration
 }
 
 // Check returns the key of the first invalid value in coordinator.toml, and what is wrong with it. Both are "" if the
@@ -37,6 +44,10 @@ func (c *Config) Check() (key, problem string) {
 		return "client_id", "is missing: register this server at the provider, which gives you the id"
 	case (c.RequireClaim == "") != (len(c.RequireValues) == 0):
 		return "require_claim", "set both require_claim and require_values, or neither"
+	case c.GroupsClaim == "" && len(c.Groups) > 0:
+		return "groups_claim", `is missing: name the claim that has the provider's groups, such as "groups"`
+	case c.GroupsClaim != "" && len(c.Groups) == 0:
+		return "groups_claim", `needs a table "groups" that maps values of the claim to groups of this server`
 	}
 	return "", ""
 }

@@ -35,6 +35,7 @@ type Identity struct {
 	IsConfirmed bool
 	// UserInfoProblem says why only the claims of the ID token are known; mostly "". It quotes no token.
 	UserInfoProblem string
+	Groups          Groups
 }
 
 // ID returns the provider's id of the user.
@@ -77,6 +78,7 @@ func (p *Provider) identify(ctx context.Context, found *oidc.Provider, tokens *o
 		Email:           cmp.Or(claims.verifiedEmail(), info.verifiedEmail()),
 		IsConfirmed:     isFresh,
 		UserInfoProblem: problem,
+		Groups:          p.readGroups(claims, info, problem),
 	}
 	maps.DeleteFunc(info, func(name string, _ json.RawMessage) bool { return claims[name] != nil })
 	maps.Copy(claims, info)
@@ -91,7 +93,9 @@ func (p *Provider) identify(ctx context.Context, found *oidc.Provider, tokens *o
 	id.CreateUser = p.cfg.CreateUsers && !mayHaveAccount
 
 	if advice := p.checkRequiredClaim(claims); advice != "" {
-		return nil, p.Refuse(id, ErrNotMember, advice)
+		// Somebody who may not log in keeps no groups, unless the required claim may be in the refused user info.
+		id.Groups = Groups{Unknown: problem != "" && !claims.has(p.cfg.RequireClaim)}
+		return nil, &NotMemberError{id, p.Refuse(id, ErrNotMember, advice)}
 	}
 	return &Login{Identity: id, Next: a.Next, IsRemembered: a.AsksAgain && hasLoginAge && !isFresh}, nil
 }

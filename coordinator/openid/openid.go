@@ -71,6 +71,7 @@ type Provider struct {
 func New(cfg Config, secret pki.Secret, now func() time.Time) *Provider {
 	cfg.Title = cmp.Or(cfg.Title, "Log in with "+cmp.Or(cfg.Name, "OpenID Connect"))
 	cfg.NameClaim = cmp.Or(cfg.NameClaim, "preferred_username")
+	cfg.GroupsValid = cmp.Or(cfg.GroupsValid, DefaultGroupsValid)
 	direct := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true} // logins are rare
 	client := &http.Client{Timeout: timeout, Transport: transport{direct}}
 	return &Provider{cfg: cfg, secret: secret, now: now, client: client, health: health{started: now()}}

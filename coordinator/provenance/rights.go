@@ -76,7 +76,8 @@ func (s *Service) mayReadInput(v *state.View, p auth.Principal, j *state.Job, lo
 func (s *Service) readableJob(v *state.View, p auth.Principal, id string) (*state.Job, error) {
 	j, err := v.Job(id)
 	if errors.Is(err, state.ErrNotFound) || err == nil && !s.mayRead(p, j) {
-		return nil, fmt.Errorf("%w: there is no job %.40q that you may read", ErrNotFound, id)
+		mayRead := func(renewed auth.Principal) bool { return err == nil && s.mayRead(renewed, j) }
+		return nil, s.cfg.Guard.Refuse(p, fmt.Errorf("%w: there is no job %.40q that you may read", ErrNotFound, id), mayRead)
 	}
 	return j, err
 }
@@ -119,6 +120,12 @@ func (s *Service) findTarget(v *state.View, p auth.Principal, id string) (target
 	found, err := s.checkTarget(v, p, t)
 	if errors.Is(err, ErrNotFound) && s.isBehindLogin(v, p, t.node) {
 		err = needsLogin{err}
+	}
+	if errors.Is(err, ErrNotFound) && !auth.IsLapsed(err) {
+		err = s.cfg.Guard.Refuse(p, err, func(renewed auth.Principal) bool {
+			_, err := s.checkTarget(v, renewed, t)
+			return err == nil
+		})
 	}
 	return found, err
 }

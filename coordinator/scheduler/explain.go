@@ -60,6 +60,9 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	if why := s.whyStopped(j.Owner); why != "" {
 		return why
 	}
+	if refusal := s.admit(codeUse{j.Owner, j.Definition}); refusal != nil {
+		return auth.WaitReason(refusal)
+	}
 	now := s.cfg.Now()
 	if j.NotBeforeUs > now.UnixMicro() {
 		wait := time.UnixMicro(j.NotBeforeUs).Sub(now) + time.Second - 1 // rounded up, so that it is never 0
@@ -87,6 +90,9 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 		return why
 	}
 	if why := s.explainRefusals(online, needs); why != "" {
+		if lapse := s.explainLapse(online, needs); lapse != "" {
+			return lapse
+		}
 		return why + remember(online, "versions", needs, func(*shape.Shape) string { return s.otherVersion(online, j) })
 	}
 	if needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData {

@@ -138,7 +138,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 	}
 	endedUs := s.noteMoved(v, j, now)
 	s.queue.EndRun(id, now)
-	if j == nil || j.Phase != uws.Queued || j.Waiting || s.isStopped(j.Owner) {
+	if j == nil || j.Phase != uws.Queued || j.Waiting || s.isStopped(j.Owner) || !s.isAdmitted(j) {
 		s.queue.Remove(id)
 		return false, nil
 	}

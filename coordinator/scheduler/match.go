@@ -134,6 +134,7 @@ func (s *Scheduler) review(changed bool) (more bool, wait time.Duration) {
 	since := time.Since(s.reviewed)
 	if s.rights != s.cfg.State.Accounts().RightsVersion() { // at once, so that no job starts above a budget
 		more = s.reviewOwners()
+		more = s.reviewAdmitted() || more
 		more = s.reviewCredentials() || more
 	}
 	switch {
@@ -152,6 +153,7 @@ func (s *Scheduler) review(changed bool) (more bool, wait time.Duration) {
 		s.cfg.Logger.Error("cannot read the sites and definitions", "error", err)
 	}
 	more = s.reviewOwners() || more
+	more = s.reviewAdmitted() || more
 	more = s.reviewCredentials() || more
 	more = s.reviewRefused() || more
 	s.queue.Regroup()

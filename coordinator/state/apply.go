@@ -281,6 +281,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.saveUser(body.SaveUser)
 	case *command.Command_ConnectOpenid:
 		return t.connectOpenID(body.ConnectOpenid)
+	case *command.Command_SetProviderGroups:
+		return t.setProviderGroups(body.SetProviderGroups)
+	case *command.Command_LimitProviderGroups:
+		return t.limitProviderGroups(body.LimitProviderGroups)
 	case *command.Command_SaveGroup:
 		return t.saveGroup(body.SaveGroup)
 	case *command.Command_AddToken:

@@ -22,6 +22,7 @@ const (
 // saveAccount stores a *User, *Group, *Token or *Access at k. Store.Accounts has it when the batch is committed.
 func (t *tx) saveAccount(k key, record proto.Message) *command.Result {
 	t.auditAccount(k, record)
+	t.noteChangedRights(k, record)
 	return t.storeAccount(k, record)
 }
 
@@ -64,6 +65,9 @@ func (t *tx) saveUser(c *command.SaveUser) *command.Result {
 	}
 	if c.Groups != nil {
 		u.Groups = uniqueNames(c.Groups.Names)
+	}
+	if refusal := t.changeGroups(u, c.AddGroups, c.RemoveGroups); refusal != nil {
+		return refusal
 	}
 	if c.MaxJobs != nil {
 		u.MaxJobs = *c.MaxJobs
@@ -221,13 +225,12 @@ func (t *tx) removeMembers(group string) bool {
 	const keysPerMember = 4 // with its entry in the audit log
 	for _, k := range t.storedKeys(newKey(tagUser), math.MaxInt) {
 		u := new(User)
-		if !t.get(k, u) || !slices.Contains(u.Groups, group) {
+		if !t.get(k, u) || !u.leaveGroup(group) {
 			continue
 		}
 		if len(t.writeOrder) > maxKeys/2-keysPerMember || t.size > maxBytes/2 {
 			return false
 		}
-		u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool { return name == group })
 		t.saveAccount(k, u)
 	}
 	return true

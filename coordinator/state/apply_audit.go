@@ -141,6 +141,7 @@ func (t *tx) auditAccount(k key, record proto.Message) {
 	switch r := record.(type) {
 	case *User:
 		e.Kind, e.Name, e.User = "user", r.Name, r.Name
+		t.auditGrants(before.(*User), r)
 	case *Group:
 		e.Kind, e.Name = "group", r.Name
 	case *Token:
@@ -164,8 +165,9 @@ func (t *tx) auditAccount(k key, record proto.Message) {
 
 // Fields of accounts in the audit log. Of those in neither list only the name is recorded: a value can be secret.
 var (
-	ignoredFields = []protoreflect.Name{"name", "id", "user", "kind", "created_us", "revoked_us", "sha256", "configured"}
-	publicFields  = []protoreflect.Name{"roles", "groups", "users", "disabled", "max_jobs", "max_bytes", "share", "scope",
+	ignoredFields = []protoreflect.Name{"name", "id", "user", "kind", "created_us", "revoked_us", "sha256", "configured",
+		"provider_grants"}
+	publicFields = []protoreflect.Name{"roles", "groups", "users", "disabled", "max_jobs", "max_bytes", "share", "scope",
 		"expires_us", "codes", "application", "imported", "alerts"}
 )
 

@@ -79,13 +79,15 @@ func (t *tx) connectOpenID(c *command.ConnectOpenID) *command.Result {
 	return t.saveAccount(keyUser(u.Name), u)
 }
 
-// disconnectOpenID removes the identity of a user at one provider. Without an issuer, it removes all identities.
+// disconnectOpenID removes the identity of a user at one provider, and the groups from there. Without an issuer, it
+// removes all identities.
 func (t *tx) disconnectOpenID(u *User, issuer string) {
 	u.setOpenIDSubjects(slices.DeleteFunc(u.OpenIDSubjects(), func(subject string) bool {
 		if issuer != "" && IssuerOf(subject) != issuer {
 			return false
 		}
 		t.delete(keyOpenID(subject))
+		u.dropGrant(IssuerOf(subject))
 		return true
 	}))
 }

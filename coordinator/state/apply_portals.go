@@ -101,14 +101,15 @@ func (t *tx) isOfUsedApplication(group string) bool {
 // AllGroups returns the groups whose rights the user has. GroupUsers is not among them for the user of an application,
 // because the application decides who gets such an account.
 func (u *User) AllGroups() []string {
+	groups := u.Memberships()
 	switch application := u.GetApplication(); {
 	case application == "":
-	case slices.Contains(u.Groups, application):
-		return u.Groups
+	case slices.Contains(groups, application):
+		return groups
 	default: // an operator has set other groups
-		return append([]string{application}, u.Groups...)
+		return append([]string{application}, groups...)
 	}
-	return append([]string{GroupUsers}, u.GetGroups()...)
+	return append([]string{GroupUsers}, groups...)
 }
 
 // addApplicationUser creates a user for whom an application acts. It never takes an account that exists.

@@ -102,7 +102,7 @@ func (a *Accounts) FairGroup(owner string) (name string, share int) {
 
 // fairGroup is FairGroup for the records of the owner and of groups. They are nil if there are none.
 func fairGroup(owner string, u *User, group func(name string) *Group) (name string, share int) {
-	names := u.GetGroups() // sorted
+	names := u.Memberships() // sorted
 	switch {
 	case owner == "":
 		names = []string{GroupAnonymous}

@@ -4094,8 +4094,8 @@ type User struct {
 	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	FullName         string                 `protobuf:"bytes,2,opt,name=full_name,json=fullName,proto3" json:"full_name,omitempty"`
 	Email            string                 `protobuf:"bytes,3,opt,name=email,proto3" json:"email,omitempty"`
-	Roles            []string               `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"` // operator, auditor, site-admin:<site>, author:<definition>
-	Groups           []string               `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`
+	Roles            []string               `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`        // operator, auditor, site-admin:<site>, author:<definition>
+	Groups           []string               `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty"`      // that operators have granted; see memberships.go
 	Disabled         bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"` // cannot log in
 	CreatedUs        int64                  `protobuf:"varint,7,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	MaxJobs          int64                  `protobuf:"varint,8,opt,name=max_jobs,json=maxJobs,proto3" json:"max_jobs,omitempty"`                               // that wait or run; 0: the limit of its groups; -1: no limit
@@ -4113,6 +4113,7 @@ type User struct {
 	Credentials      []*command.Credential  `protobuf:"bytes,340,rep,name=credentials,proto3" json:"credentials,omitempty"`                                     // by name; from level 11
 	MailProblem      string                 `protobuf:"bytes,670,opt,name=mail_problem,json=mailProblem,proto3" json:"mail_problem,omitempty"`                  // why the last mail was not sent; from level 12
 	Sites            []string               `protobuf:"bytes,700,rep,name=sites,proto3" json:"sites,omitempty"`                                                 // its personal sites, also revoked ones; from level 12
+	ProviderGrants   []*ProviderGrant       `protobuf:"bytes,1200,rep,name=provider_grants,json=providerGrants,proto3" json:"provider_grants,omitempty"`        // by issuer; from level 15
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4301,6 +4302,90 @@ func (x *User) GetSites() []string {
 	return nil
 }
 
+func (x *User) GetProviderGrants() []*ProviderGrant {
+	if x != nil {
+		return x.ProviderGrants
+	}
+	return nil
+}
+
+// ProviderGrant has the groups of a user by the last login at one provider.
+type ProviderGrant struct {
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Issuer        string                  `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	Mappings      []*command.GroupMapping `protobuf:"bytes,2,rep,name=mappings,proto3" json:"mappings,omitempty"` // at least one
+	LoginUs       int64                   `protobuf:"varint,3,opt,name=login_us,json=loginUs,proto3" json:"login_us,omitempty"`
+	ExpiresUs     int64                   `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	Lapsed        bool                    `protobuf:"varint,5,opt,name=lapsed,proto3" json:"lapsed,omitempty"` // it gives no rights, and stays only to tell the user why
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProviderGrant) Reset() {
+	*x = ProviderGrant{}
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProviderGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProviderGrant) ProtoMessage() {}
+
+func (x *ProviderGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProviderGrant.ProtoReflect.Descriptor instead.
+func (*ProviderGrant) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *ProviderGrant) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *ProviderGrant) GetMappings() []*command.GroupMapping {
+	if x != nil {
+		return x.Mappings
+	}
+	return nil
+}
+
+func (x *ProviderGrant) GetLoginUs() int64 {
+	if x != nil {
+		return x.LoginUs
+	}
+	return 0
+}
+
+func (x *ProviderGrant) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *ProviderGrant) GetLapsed() bool {
+	if x != nil {
+		return x.Lapsed
+	}
+	return false
+}
+
 // Invitation is a secret with which a user can set a password once.
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4312,7 +4397,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4324,7 +4409,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4337,7 +4422,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -4372,7 +4457,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4384,7 +4469,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4397,7 +4482,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Group) GetName() string {
@@ -4492,7 +4577,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4504,7 +4589,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4517,7 +4602,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Token) GetId() string {
@@ -4623,7 +4708,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4635,7 +4720,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4648,7 +4733,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Session) GetMethod() string {
@@ -4688,7 +4773,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4785,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +4798,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -4784,7 +4869,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +4881,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +4894,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -4900,7 +4985,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4912,7 +4997,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4925,7 +5010,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -5004,7 +5089,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5016,7 +5101,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5029,7 +5114,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -5068,7 +5153,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5080,7 +5165,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5093,7 +5178,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Link) GetId() string {
@@ -5150,7 +5235,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5247,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5260,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -5250,7 +5335,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5262,7 +5347,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5275,7 +5360,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Sweep) GetId() string {
@@ -5573,7 +5658,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5670,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[52]
+	mi := &file_coordinator_state_record_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5683,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -5656,7 +5741,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[53]
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5668,7 +5753,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[53]
+	mi := &file_coordinator_state_record_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5681,7 +5766,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -5730,7 +5815,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	mi := &file_coordinator_state_record_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5742,7 +5827,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[54]
+	mi := &file_coordinator_state_record_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5755,7 +5840,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -5836,7 +5921,7 @@ type PackageSet struct {
 
 func (x *PackageSet) Reset() {
 	*x = PackageSet{}
-	mi := &file_coordinator_state_record_proto_msgTypes[55]
+	mi := &file_coordinator_state_record_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5848,7 +5933,7 @@ func (x *PackageSet) String() string {
 func (*PackageSet) ProtoMessage() {}
 
 func (x *PackageSet) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[55]
+	mi := &file_coordinator_state_record_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5861,7 +5946,7 @@ func (x *PackageSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageSet.ProtoReflect.Descriptor instead.
 func (*PackageSet) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PackageSet) GetOwner() string {
@@ -6340,7 +6425,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xfa\x05\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xc5\x06\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -6369,7 +6454,15 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12A\n" +
 	"\vcredentials\x18\xd4\x02 \x03(\v2\x1e.consort.command.v1.CredentialR\vcredentials\x12\"\n" +
 	"\fmail_problem\x18\x9e\x05 \x01(\tR\vmailProblem\x12\x15\n" +
-	"\x05sites\x18\xbc\x05 \x03(\tR\x05sites\"C\n" +
+	"\x05sites\x18\xbc\x05 \x03(\tR\x05sites\x12I\n" +
+	"\x0fprovider_grants\x18\xb0\t \x03(\v2\x1f.consort.state.v1.ProviderGrantR\x0eproviderGrants\"\xb7\x01\n" +
+	"\rProviderGrant\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12<\n" +
+	"\bmappings\x18\x02 \x03(\v2 .consort.command.v1.GroupMappingR\bmappings\x12\x19\n" +
+	"\blogin_us\x18\x03 \x01(\x03R\aloginUs\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x16\n" +
+	"\x06lapsed\x18\x05 \x01(\bR\x06lapsed\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
@@ -6560,7 +6653,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -6605,117 +6698,121 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*OccurrenceRecord)(nil),                // 40: consort.state.v1.OccurrenceRecord
 	(*Retraction)(nil),                      // 41: consort.state.v1.Retraction
 	(*User)(nil),                            // 42: consort.state.v1.User
-	(*Invitation)(nil),                      // 43: consort.state.v1.Invitation
-	(*Group)(nil),                           // 44: consort.state.v1.Group
-	(*Token)(nil),                           // 45: consort.state.v1.Token
-	(*Session)(nil),                         // 46: consort.state.v1.Session
-	(*Access)(nil),                          // 47: consort.state.v1.Access
-	(*Usage)(nil),                           // 48: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 49: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 50: consort.state.v1.Sharing
-	(*Link)(nil),                            // 51: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 52: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 53: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 54: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 55: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 56: consort.state.v1.SweepRow
-	(*PackageSet)(nil),                      // 57: consort.state.v1.PackageSet
-	(*command.FeatureLevel)(nil),            // 58: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 59: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 60: consort.command.v1.Comparison
-	(*command.Checkpoint)(nil),              // 61: consort.command.v1.Checkpoint
-	(*command.RaisedMemory)(nil),            // 62: consort.command.v1.RaisedMemory
-	(*command.After)(nil),                   // 63: consort.command.v1.After
-	(*command.Input)(nil),                   // 64: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 65: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 66: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 67: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 68: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 69: consort.command.v1.LogFile
-	(*command.FormerAlias)(nil),             // 70: consort.command.v1.FormerAlias
-	(*command.Facts)(nil),                   // 71: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 72: consort.command.v1.Energy
-	(*command.File)(nil),                    // 73: consort.command.v1.File
-	(*command.Output)(nil),                  // 74: consort.command.v1.Output
-	(*command.Value)(nil),                   // 75: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 76: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 77: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 78: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 79: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 80: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 81: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 82: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 83: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 84: consort.command.v1.ShareJob
+	(*ProviderGrant)(nil),                   // 43: consort.state.v1.ProviderGrant
+	(*Invitation)(nil),                      // 44: consort.state.v1.Invitation
+	(*Group)(nil),                           // 45: consort.state.v1.Group
+	(*Token)(nil),                           // 46: consort.state.v1.Token
+	(*Session)(nil),                         // 47: consort.state.v1.Session
+	(*Access)(nil),                          // 48: consort.state.v1.Access
+	(*Usage)(nil),                           // 49: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 50: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 51: consort.state.v1.Sharing
+	(*Link)(nil),                            // 52: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 53: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 54: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 55: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 56: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 57: consort.state.v1.SweepRow
+	(*PackageSet)(nil),                      // 58: consort.state.v1.PackageSet
+	(*command.FeatureLevel)(nil),            // 59: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 60: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 61: consort.command.v1.Comparison
+	(*command.Checkpoint)(nil),              // 62: consort.command.v1.Checkpoint
+	(*command.RaisedMemory)(nil),            // 63: consort.command.v1.RaisedMemory
+	(*command.After)(nil),                   // 64: consort.command.v1.After
+	(*command.Input)(nil),                   // 65: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 66: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 67: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 68: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 69: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 70: consort.command.v1.LogFile
+	(*command.FormerAlias)(nil),             // 71: consort.command.v1.FormerAlias
+	(*command.Facts)(nil),                   // 72: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 73: consort.command.v1.Energy
+	(*command.File)(nil),                    // 74: consort.command.v1.File
+	(*command.Output)(nil),                  // 75: consort.command.v1.Output
+	(*command.Value)(nil),                   // 76: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 77: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 78: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 79: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 80: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 81: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 82: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 83: consort.command.v1.Credential
+	(*command.GroupMapping)(nil),            // 84: consort.command.v1.GroupMapping
+	(command.SetAccess_Kind)(0),             // 85: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 86: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	58, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	59, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	59, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	60, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	60, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	61, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	12, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	50, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	51, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	8,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	61, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
-	62, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	63, // 9: consort.state.v1.Job.left_to_slurm:type_name -> consort.command.v1.After
+	62, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
+	63, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	64, // 9: consort.state.v1.Job.left_to_slurm:type_name -> consort.command.v1.After
 	7,  // 10: consort.state.v1.Job.guest_draft:type_name -> consort.state.v1.GuestDraft
-	64, // 11: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	65, // 12: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	64, // 13: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	66, // 14: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	67, // 15: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	65, // 11: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	66, // 12: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	65, // 13: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	67, // 14: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	68, // 15: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	15, // 16: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	68, // 17: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	64, // 18: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	69, // 19: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	70, // 20: consort.state.v1.Spec.former_aliases:type_name -> consort.command.v1.FormerAlias
-	64, // 21: consort.state.v1.Spec.former_spares:type_name -> consort.command.v1.Input
-	63, // 22: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
-	64, // 23: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	71, // 24: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	61, // 25: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
-	62, // 26: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	69, // 17: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	65, // 18: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	70, // 19: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	71, // 20: consort.state.v1.Spec.former_aliases:type_name -> consort.command.v1.FormerAlias
+	65, // 21: consort.state.v1.Spec.former_spares:type_name -> consort.command.v1.Input
+	64, // 22: consort.state.v1.Spec.after:type_name -> consort.command.v1.After
+	65, // 23: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	72, // 24: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	62, // 25: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	63, // 26: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
 	17, // 27: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	72, // 28: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	73, // 29: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	73, // 30: consort.state.v1.ManifestPart.gone:type_name -> consort.command.v1.File
-	74, // 31: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	75, // 32: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	74, // 33: consort.state.v1.Results.gone:type_name -> consort.command.v1.Output
-	76, // 34: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	65, // 35: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	77, // 36: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	73, // 28: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	74, // 29: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	74, // 30: consort.state.v1.ManifestPart.gone:type_name -> consort.command.v1.File
+	75, // 31: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	76, // 32: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	75, // 33: consort.state.v1.Results.gone:type_name -> consort.command.v1.Output
+	77, // 34: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	66, // 35: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	78, // 36: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	0,  // 37: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
 	30, // 38: consort.state.v1.LastBackup.running:type_name -> consort.state.v1.RunningBackup
-	72, // 39: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	78, // 40: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	73, // 39: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	79, // 40: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
 	33, // 41: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
 	33, // 42: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
 	33, // 43: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	79, // 44: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	80, // 45: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	80, // 44: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	81, // 45: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
 	1,  // 46: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
 	41, // 47: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	43, // 48: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	81, // 49: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	82, // 50: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	20, // 51: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	46, // 52: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	83, // 53: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	51, // 54: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	73, // 55: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	54, // 56: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	55, // 57: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	50, // 58: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	62, // 59: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	68, // 60: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
-	84, // 61: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	44, // 48: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	82, // 49: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	83, // 50: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	43, // 51: consort.state.v1.User.provider_grants:type_name -> consort.state.v1.ProviderGrant
+	84, // 52: consort.state.v1.ProviderGrant.mappings:type_name -> consort.command.v1.GroupMapping
+	20, // 53: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	47, // 54: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	85, // 55: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	52, // 56: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	74, // 57: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	55, // 58: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	56, // 59: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	51, // 60: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	63, // 61: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	69, // 62: consort.state.v1.Sweep.raised_at:type_name -> consort.command.v1.SiteChoice
+	86, // 63: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -6725,14 +6822,14 @@ func file_coordinator_state_record_proto_init() {
 	}
 	file_coordinator_state_record_proto_msgTypes[11].OneofWrappers = []any{}
 	file_coordinator_state_record_proto_msgTypes[21].OneofWrappers = []any{}
-	file_coordinator_state_record_proto_msgTypes[51].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[52].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -78,7 +78,7 @@ type Event struct {
 	Version    uint64 // JobEvent
 	Chained    bool   // JobEvent: the job waits, or has waited, for other jobs
 	Replaces   string // JobEvent: the job whose place it has taken
-	Recalls    bool   // SweepEvent: more of its jobs are surplus now; see View.SurplusAtSites
+	Recalls    bool   // SweepEvent: more of its jobs are surplus now; see View.SurplusAtSites. AccountEvent: rights have changed
 
 	Attempt *Attempt // AttemptEvent; must not be changed or kept
 }

@@ -44,7 +44,8 @@ type record struct {
 func (s *Service) readable(v *state.View, p auth.Principal, id string) error {
 	j, err := v.Job(id)
 	if errors.Is(err, state.ErrNotFound) || err == nil && (j.Deleted || s.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil) {
-		return fmt.Errorf("%w: there is no job %.40q that you may read", command.ErrNotFound, id)
+		hidden := fmt.Errorf("%w: there is no job %.40q that you may read", command.ErrNotFound, id)
+		return s.Guard.Refuse(p, hidden, func(renewed auth.Principal) bool { return s.readable(v, renewed, id) == nil })
 	}
 	return err
 }

@@ -154,7 +154,7 @@ func (e *expansion) readSource(ctx context.Context, input, ref, where string) er
 		source, err = e.service.openOutline(ctx, record)
 	}
 	switch {
-	case errors.Is(err, command.ErrNotFound):
+	case errors.Is(err, command.ErrNotFound) && !auth.IsLapsed(err):
 		e.add(input, "sweep:"+ref, "you have no such sweep")
 		return nil
 	case err != nil:

@@ -105,6 +105,9 @@ func problemOf(err error, lasted time.Duration) string {
 	switch {
 	case errors.Is(err, command.ErrOverLimit), errors.Is(err, command.ErrClosed):
 		return usertext.Clip(fmt.Sprint(prefix, err), 1000)
+	case auth.IsLapsed(err):
+		return prefix + "its owner's membership in a group has lapsed; the sweep continues when the owner logs in " +
+			"again through the login provider"
 	case errors.Is(err, auth.ErrForbidden), errors.Is(err, auth.ErrUnauthenticated),
 		errors.Is(err, definitions.ErrNotFound): // an access rule hides the code
 		return prefix + "its owner may not run this code any more"

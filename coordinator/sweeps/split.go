@@ -129,7 +129,7 @@ func (e *expansion) readSplit(ctx context.Context, input, text string) (refs []s
 func (e *expansion) listSplit(ctx context.Context, id, result, folder string) (paths []string, problem string, _ error) {
 	service := e.service.cfg.Jobs
 	j, err := service.Get(ctx, e.caller, "", id)
-	if errors.Is(err, command.ErrNotFound) || errors.Is(err, auth.ErrForbidden) {
+	if errors.Is(err, command.ErrNotFound) || errors.Is(err, auth.ErrForbidden) && !auth.IsLapsed(err) {
 		return nil, "there is no job " + id + " that you may read", nil
 	} else if err != nil {
 		return nil, "", err

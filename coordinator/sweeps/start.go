@@ -198,6 +198,9 @@ func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.Ro
 
 // isFinal reports whether the job of a row would always be refused.
 func isFinal(err error) bool {
+	if auth.IsLapsed(err) { // the row can start after a login
+		return false
+	}
 	return errors.Is(err, command.ErrInvalid) || errors.Is(err, command.ErrNotFound) || errors.Is(err, command.ErrTooLarge)
 }
 

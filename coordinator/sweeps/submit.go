@@ -284,7 +284,7 @@ func (s *Service) versionFor(p auth.Principal, ref string, old *Sheet) (*definit
 	published, err := s.cfg.Definitions.Find(p, ref)
 	switch {
 	case errors.Is(err, definitions.ErrNotFound):
-		return nil, definitions.ErrNotFound // without the text of the request
+		return nil, auth.Hide(err, definitions.ErrNotFound) // without the text of the request
 	case err != nil:
 		return nil, err
 	case old != nil && published.Record.Name != old.Record.Definition:

@@ -79,10 +79,15 @@ func (s *Service) find(ctx context.Context, p auth.Principal, name string, a aut
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return nil, err
 	}
-	if err != nil || !r.IsVisible() || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(r)) != nil {
-		return nil, cmp.Or(s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster), errNoSweep(name))
+	hidden := func() error { return cmp.Or(s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster), errNoSweep(name)) }
+	if err != nil || !r.IsVisible() {
+		return nil, hidden()
 	}
-	return r, s.cfg.Guard.Allow(p, a, auth.Sweep(r))
+	refusal := s.cfg.Guard.Allow(p, a, auth.Sweep(r))
+	if s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(r)) != nil {
+		return nil, auth.Hide(refusal, hidden())
+	}
+	return r, refusal
 }
 
 func errNoSweep(name string) error {

@@ -178,7 +178,7 @@ func (s *Service) versionOfRetry(old *Sheet, version string) (*definitions.Publi
 		return s.cfg.Definitions.Find(owner, versionOf(old.Record))
 	}
 	published, err := s.cfg.Definitions.Find(owner, name+"@"+version)
-	if errors.Is(err, definitions.ErrNotFound) {
+	if errors.Is(err, definitions.ErrNotFound) && !auth.IsLapsed(err) {
 		return nil, fmt.Errorf("%w: %s has no version %.40q that you may run; see: consort definition show %[2]s",
 			command.ErrInvalid, name, version)
 	} else if err != nil {

@@ -29,7 +29,7 @@ func (s *Service) Rights(p auth.Principal) (Rights, error) {
 		User: cmp.Or(p.Owner(), state.AnonymousUser),
 	}
 	if user.GetApplication() == "" { // the users of an application are strangers to each other
-		r.Groups = user.GetGroups()
+		r.Groups = s.Guard.Memberships(p)
 	}
 	for _, role := range user.GetRoles() {
 		if site, ok := strings.CutPrefix(role, state.RoleSiteAdmin); ok &&
@@ -71,7 +71,11 @@ func (s *Service) parts(p auth.Principal, q *Query) (parts []part, err error) {
 	}
 	group, user, code := q.Only[state.OfGroup], q.Only[state.OfUser], q.Only[state.OfCode]
 	if len(parts) == 0 && (user != "" && user != r.User || user == "" && group != "" && !slices.Contains(r.Groups, group)) {
-		return nil, fmt.Errorf("%w: you can see only your own usage and that of your groups and sites", auth.ErrForbidden)
+		refusal := fmt.Errorf("%w: you can see only your own usage and that of your groups and sites", auth.ErrForbidden)
+		return nil, s.Guard.Refuse(p, refusal, func(renewed auth.Principal) bool {
+			_, err := s.parts(renewed, q)
+			return err == nil
+		})
 	}
 	add(state.OfUser, r.User, "your jobs")
 	if q.names(state.OfGroup) && !q.names(state.OfUser) && (code == "" || s.mayRead(p, code)) {

@@ -16,13 +16,15 @@ type User struct {
 	Name     string    `json:"name"`
 	FullName string    `json:"fullName,omitempty"`
 	Email    string    `json:"email,omitempty"`
-	Roles    []string  `json:"roles,omitempty"` // operator, auditor, site-admin:<site>, author:<code>
-	Groups   []string  `json:"groups,omitempty"`
+	Roles    []string  `json:"roles,omitempty"`  // operator, auditor, site-admin:<site>, author:<code>
+	Groups   []string  `json:"groups,omitempty"` // that operators have granted
 	Disabled bool      `json:"disabled,omitempty"`
 	MaxJobs  int64     `json:"maxJobs,omitempty"`  // that wait or run; 0: the limit of its groups; -1: no limit
 	MaxBytes int64     `json:"maxBytes,omitempty"` // of inputs and results; as MaxJobs
 	Created  time.Time `json:"created,omitzero"`
 	Removed  time.Time `json:"removed,omitzero"` // lists do not have such users
+	// ProviderGroups come from logins. The user is a member of those that have not lapsed, and of Groups.
+	ProviderGroups []ProviderGroup `json:"providerGroups,omitempty"`
 }
 
 // NoLimit is a value of MaxJobs and MaxBytes.
@@ -58,6 +60,10 @@ type SaveUser struct {
 	Groups   *[]string `json:"groups,omitempty"`
 	MaxJobs  *int64    `json:"maxJobs,omitempty"`
 	MaxBytes *int64    `json:"maxBytes,omitempty"`
+	// AddGroups are added to the groups that operators have granted; the other groups stay.
+	AddGroups *[]string `json:"addGroups,omitempty"`
+	// RemoveGroups are removed from them. A membership from a login provider stays.
+	RemoveGroups *[]string `json:"removeGroups,omitempty"`
 }
 
 // UserInvitation is the response to POST /api/v1/users/<name>/invitation.

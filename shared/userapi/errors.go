@@ -269,7 +269,7 @@ func retryAfter(text string) time.Duration {
 // IsAuthError reports whether the server refused a request because the caller is unknown or lacks the right.
 func IsAuthError(err error) bool {
 	var p *Problem
-	return errors.As(err, &p) && (p.Status == http.StatusUnauthorized || p.Code == "forbidden")
+	return errors.As(err, &p) && (p.Status == http.StatusUnauthorized || p.Code == "forbidden" || p.Code == CodeLapsed)
 }
 
 // IsNotFound reports whether the requested object does not exist, or the caller must not see it.

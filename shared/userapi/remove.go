@@ -20,7 +20,8 @@ func (c *Client) Remove(ctx context.Context, r Removal) error {
 func (r Removal) Effect() string {
 	return map[string]string{
 		"user": "The user can no longer log in. The user's full name, email address, password, credentials, roles and " +
-			"group memberships are deleted, and tokens that the user created for others are revoked. ",
+			"group memberships are deleted, and tokens that the user created for others are revoked. " +
+			"Links to the user's jobs stop working. ",
 		"site":       "The site's key is revoked, and the site is no longer listed. ",
 		"definition": "The code accepts no new jobs or versions, and is no longer listed. ",
 	}[r.Kind] + "Existing jobs are kept, with their provenance. The name cannot be used again, and this cannot be undone."

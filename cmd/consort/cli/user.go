@@ -45,7 +45,7 @@ func (a *App) userListCommand() *cobra.Command {
 					state = "disabled"
 				}
 				jobs, size := limitTexts(u.MaxJobs, u.MaxBytes)
-				return []string{u.Name, state, strings.Join(u.Roles, ", "), strings.Join(u.Groups, ", "), jobs, size,
+				return []string{u.Name, state, strings.Join(u.Roles, ", "), strings.Join(u.Memberships(), ", "), jobs, size,
 					u.FullName}
 			})
 		}))
@@ -65,6 +65,7 @@ func (a *App) printAccount(account *userapi.Account) error {
 	}
 	jobs, size := limitTexts(account.MaxJobs, account.MaxBytes)
 	heading := []string{"NAME", "ROLES", "GROUPS", "JOBS", "MAX JOBS", "SIZE", "MAX SIZE", "CORE-HOURS"}
+	defer a.reportProviderGroups(&account.User)
 	if account.PackageBytes > 0 {
 		defer a.notify("SIZE includes %s for the packages of codes and drafts; see consort definition rm --help.", bytesText(account.PackageBytes))
 	}
@@ -72,7 +73,7 @@ func (a *App) printAccount(account *userapi.Account) error {
 		defer a.notify("SIZE includes %s for the files of codes and drafts.", bytesText(account.DefinitionBytes))
 	}
 	return a.printTable(heading, [][]string{{
-		name, strings.Join(account.Roles, ", "), strings.Join(account.Groups, ", "),
+		name, strings.Join(account.Roles, ", "), strings.Join(account.Memberships(), ", "),
 		strconv.FormatInt(account.UsedJobs, 10), jobs, bytesText(account.UsedBytes), size,
 		strconv.FormatFloat(float64(account.CoreSeconds)/3600, 'f', 1, 64),
 	}})
@@ -161,31 +162,51 @@ can do this.`,
 
 func (a *App) userSetCommand() *cobra.Command {
 	var f userFlags
+	var add, remove []string
 	cmd := command("set NAME", "Change or disable a user",
-		`Change the user's settings that you give as flags. --role and --group replace all roles and groups; an empty value removes
-them. A disabled user cannot log in, and their waiting jobs do not start. Only operators can do this.`,
-		`  consort user set ada --group radio,solar --max-jobs 100 --max-size 2TB
+		`Change the user's settings that you give as flags. --add-group and --remove-group change single groups. --role and
+--group replace the whole list; an empty value clears it. Groups from a login provider do not change.
+
+A disabled user cannot log in, and their waiting jobs do not start. The links to their jobs stop working, and so do the
+tokens that they have issued for others. Only operators can do this.`,
+		`  consort user set ada --add-group radio --remove-group solar
+  consort user set ada --group radio,solar --max-jobs 100 --max-size 2TB
   consort user set ada --max-jobs none
   consort user set ada --disabled
   consort user set ada --disabled=false --role ""`,
 		argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 		change := f.change(cmd)
+		change.AddGroups = ifGiven(cmd, "add-group", add)
+		change.RemoveGroups = ifGiven(cmd, "remove-group", remove)
 		if change == (userapi.SaveUser{}) {
 			return usageError(cmd, "give at least one value to change")
 		}
-		if err := c.ChangeUser(ctx, args[0], change); err != nil {
+		if err := a.changeUser(ctx, c, args[0], change); err != nil {
 			return err
 		}
-		a.notify("User %s is changed.", args[0])
 		if change.Disabled != nil {
+			a.reportLinksOf(args[0], *change.Disabled)
 			a.reportJobsOf(ctx, c, args[0], *change.Disabled)
 		}
 		return nil
 	})
 	f.add(cmd.Flags())
+	cmd.Flags().StringSliceVar(&add, "add-group", nil, "add the user to this `group`; repeatable")
+	cmd.Flags().StringSliceVar(&remove, "remove-group", nil, "remove the user from this `group`; repeatable")
+	cmd.MarkFlagsMutuallyExclusive("group", "add-group")
+	cmd.MarkFlagsMutuallyExclusive("group", "remove-group")
 	cmd.Flags().BoolVar(&f.disabled, "disabled", false, "disable the user; --disabled=false enables the user again")
 	return cmd
+}
+
+// reportLinksOf prints what other people lose or get back when a user is disabled or enabled.
+func (a *App) reportLinksOf(user string, disabled bool) {
+	effect := "work again, unless they have expired or were revoked"
+	if disabled {
+		effect = "stop working until the user is enabled again"
+	}
+	a.notify("Links to the jobs of %s, and tokens that %[1]s has issued for others, %s.", user, effect)
 }
 
 // reportJobsOf prints what happens to the jobs of a user who was disabled or enabled.
@@ -212,8 +233,8 @@ func (a *App) reportJobsOf(ctx context.Context, c *userapi.Client, user string, 
 
 func (a *App) userDisconnectCommand() *cobra.Command {
 	return command("disconnect NAME", "Let a user connect with another OpenID Connect identity",
-		`Unlink a user from their identities at OpenID Connect providers. A verified email address or an invitation connects
-the user again. Only operators can do this.`,
+		`Unlink a user from their identities at OpenID Connect providers. The groups from these providers end. A verified email
+address or an invitation connects the user again. Only operators can do this.`,
 		"  consort user disconnect ada",
 		argumentCount(1, 1), a.changeNamed((*userapi.Client).DisconnectUser, "User %s is disconnected."))
 }

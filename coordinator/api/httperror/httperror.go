@@ -72,9 +72,18 @@ func NoSuchJob() error { return NotFound("there is no such job") }
 // errors unchanged.
 func HideForbidden(err error) error {
 	if f := Classify(err); f.Status == http.StatusForbidden || f.Status == http.StatusNotFound {
-		return NoSuchJob()
+		return auth.Hide(err, NoSuchJob())
 	}
 	return err
+}
+
+// HideForMethod is HideForbidden for a job that is read before a request acts on it. A membership only ever gives the
+// right to read, so a new login would help only a request that changes nothing.
+func HideForMethod(method string, err error) error {
+	if auth.IsLapsed(err) && method != http.MethodGet && method != http.MethodHead {
+		return NoSuchJob()
+	}
+	return HideForbidden(err)
 }
 
 // statusChecksumMismatch is a status of the tus protocol.
@@ -168,6 +177,9 @@ var rules = []rule{
 
 // Classify returns the HTTP answer to an error.
 func Classify(err error) Response {
+	if lapsed, isLapsed := errors.AsType[*auth.LapsedError](err); isLapsed { // before the error that it hides behind
+		return Response{Status: http.StatusForbidden, Code: userapi.CodeLapsed, Message: lapsed.Error()}
+	}
 	var own *Error
 	if errors.As(err, &own) {
 		return Response{Status: own.Status, Code: own.Code, Message: own.Message}

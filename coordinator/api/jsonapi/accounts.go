@@ -79,8 +79,19 @@ func userView(u *state.User) userapi.User {
 		Name: u.GetName(), FullName: u.GetFullName(), Email: u.GetEmail(), Roles: u.GetRoles(), Groups: u.GetGroups(),
 		Disabled: u.GetDisabled(), MaxJobs: u.GetMaxJobs(), MaxBytes: u.GetMaxBytes(),
 		Created: state.Time(u.GetCreatedUs()),
-		Removed: state.Time(u.GetRemovedUs()),
+		Removed: state.Time(u.GetRemovedUs()), ProviderGroups: providerGroups(u),
 	}
+}
+
+func providerGroups(u *state.User) (all []userapi.ProviderGroup) {
+	for _, grant := range u.GetProviderGrants() {
+		for _, group := range grant.Groups() {
+			all = append(all, userapi.ProviderGroup{
+				Group: group, Provider: grant.Issuer, Until: state.Time(grant.ExpiresUs), Lapsed: grant.Lapsed,
+			})
+		}
+	}
+	return all
 }
 
 func (h *Handlers) getAccount(c *fiber.Ctx) error {
@@ -128,6 +139,7 @@ func (h *Handlers) saveUser(c *fiber.Ctx, r userapi.SaveUser, create bool) error
 	err := h.Accounts.SaveUser(request.Context(c), request.Principal(c), &command.SaveUser{
 		Name: r.Name, Create: create, FullName: r.FullName, Email: r.Email, Disabled: r.Disabled, Roles: namesOf(r.Roles),
 		Groups: namesOf(r.Groups), MaxJobs: r.MaxJobs, MaxBytes: r.MaxBytes,
+		AddGroups: namesOf(r.AddGroups).GetNames(), RemoveGroups: namesOf(r.RemoveGroups).GetNames(),
 	})
 	return sendSaved(c, create, err)
 }

@@ -149,7 +149,7 @@ func (h *Handlers) visibleJob(c *fiber.Ctx) (*state.Job, error) {
 	}
 	j, err := h.Jobs.Head(request.Context(c), request.Principal(c), "", id)
 	if err != nil {
-		return nil, httperror.HideForbidden(err)
+		return nil, httperror.HideForMethod(c.Method(), err)
 	}
 	return j, nil
 }

@@ -35,7 +35,7 @@ func (h *Handlers) checkUpload(c *fiber.Ctx) error {
 	}
 	published, err := h.Definitions.Find(p, r.Definition)
 	if errors.Is(err, definitions.ErrNotFound) {
-		return definitions.ErrNotFound // without the text of the request
+		return auth.Hide(err, definitions.ErrNotFound) // without the text of the request
 	}
 	if err != nil {
 		return err

@@ -96,7 +96,7 @@ func enter(c *fiber.Ctx) error {
 	}
 	request.GetInfo(c).Principal.AtFormerAddress = true
 	err := c.Next()
-	if list := c.Params("list"); list != "" && errors.Is(err, definitions.ErrNotFound) {
+	if list := c.Params("list"); list != "" && errors.Is(err, definitions.ErrNotFound) && !auth.IsLapsed(err) {
 		return fmt.Errorf("%w: %.200q", definitions.ErrNotFound, list) // its new name would show that a hidden code exists
 	}
 	return err

@@ -37,6 +37,7 @@ type errorContent struct {
 	Title, Message, Back, RequestID string
 
 	From, Login    string // the page that had the form, and where to log in for it
+	Renew          string // where to log in again, and come back
 	MayBeDone      bool
 	CanBeSentLater bool
 }

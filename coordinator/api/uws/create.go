@@ -35,6 +35,9 @@ func (h *Handlers) create(
 	c *fiber.Ctx, admit func(*jobs.Job) error, shallRun func(form *request.Form, ref string) (bool, error),
 ) (target, error) {
 	ref, name, err := h.readListName(c)
+	if auth.IsLapsed(err) && h.Guard.Allow(request.Principal(c), auth.CreateJob, auth.Cluster) != nil {
+		return target{}, auth.ErrForbidden // a new login would not help
+	}
 	if err != nil {
 		return target{}, err
 	}

@@ -206,10 +206,11 @@ func (h *Handlers) checkHidden(c *fiber.Ctx, t target, ref string) error {
 	if hidden == nil {
 		return nil
 	}
-	if _, err := h.Jobs.Head(request.Context(c), t.Principal, t.list, t.id); err != nil {
-		return hidden
+	_, err := h.Jobs.Head(request.Context(c), t.Principal, t.list, t.id)
+	if err == nil || auth.IsLapsed(err) || auth.IsLapsed(hidden) { // the request itself finds out whether a login would help
+		return nil
 	}
-	return nil
+	return hidden
 }
 
 func (h *Handlers) jobURL(c *fiber.Ctx, name, id string) string {

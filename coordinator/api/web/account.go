@@ -25,6 +25,8 @@ import (
 type accountPage struct {
 	Name, FullName, Email, Roles, Groups string
 	MailProblem                          string
+	Grants                               []page.Grant
+	RenewURL                             string // see renewURL
 
 	Jobs, Space         usedLimit
 	Uploads             *uploadSection
@@ -95,6 +97,7 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken, outcome string) error {
 		ConfirmURL: page.Path(c, "jobs", "confirm"), KeepURL: page.Path(c, "account", "keep"),
 		TokensURL: page.Path(c, "account", "tokens"), PasswordURL: page.Path(c, "password"), NewToken: newToken,
 		Providers: h.providerTable(c, u.User),
+		Grants:    page.Grants(u.User), RenewURL: h.renewURL(c, u.User, page.Path(c, "account")),
 	}
 	if content.Uploads, err = h.uploadSection(c); err != nil {
 		return err

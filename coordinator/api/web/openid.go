@@ -96,6 +96,11 @@ func (h *Handlers) finishOpenID(c *fiber.Ctx, p *openid.Provider) error {
 		return h.sendOpenIDProblem(c, "", openid.ErrEnded)
 	}
 	login, err := p.Finish(request.Context(c), openIDCallback(c, p), query, page.Cookies(c, openIDCookie))
+	if refused, ok := errors.AsType[*openid.NotMemberError](err); ok {
+		if err := h.Accounts.SetProviderGroups(request.Context(c), refused.Identity, request.Client(c)); err != nil {
+			return err
+		}
+	}
 	if err != nil {
 		setAskAgain(c, p, true)
 		return h.sendOpenIDProblem(c, "", err)
@@ -176,6 +181,9 @@ func (h *Handlers) logInByOpenID(c *fiber.Ctx, id openid.Identity, invitation st
 	if err != nil {
 		return err
 	}
+	if err := h.Accounts.SetProviderGroups(request.Context(c), id, request.Client(c)); err != nil {
+		return err
+	}
 	return h.startSession(c, user, state.LoginByOpenID)
 }
 
@@ -200,6 +208,17 @@ func (h *Handlers) sendConfirmation(c *fiber.Ctx, p *openid.Provider, login *ope
 	return h.pages.Send(c, "identity", page.Page{
 		Title: "Is this you?", Section: "login", Content: content, KeepsOpener: isPortalLogin(c, purpose.Get("next")),
 	})
+}
+
+// renewURL returns where a user whose groups have lapsed logs in again, and then gets the page next. It is "" if none
+// have lapsed.
+func (h *Handlers) renewURL(c *fiber.Ctx, u *state.User, next string) string {
+	for i, button := range h.openIDButtons(c, "next", next) {
+		if u.GrantOf(h.OpenID[i].Issuer()).GetLapsed() {
+			return button.Address
+		}
+	}
+	return ""
 }
 
 // providerTable shows a user's identities on the page of the account.

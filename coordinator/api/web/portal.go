@@ -133,9 +133,13 @@ func (h *Handlers) addConsents(c *fiber.Ctx, p *portalPage, user auth.Principal)
 
 func (h *Handlers) addPortalCodes(p *portalPage, user auth.Principal, asked []string) error {
 	var names []string
+	var lapse error
 	for _, ref := range asked {
 		d, err := h.Definitions.Find(user, ref)
 		switch {
+		case auth.IsLapsed(err):
+			lapse = err
+			p.LeftOut = append(p.LeftOut, ref+" (log in again to renew your membership)")
 		case err != nil && !errors.Is(err, definitions.ErrNotFound):
 			return err
 		case err != nil || h.Accounts.AllowPortalToken(user, []string{d.Record.Name}) != nil:
@@ -144,6 +148,9 @@ func (h *Handlers) addPortalCodes(p *portalPage, user auth.Principal, asked []st
 			names = append(names, d.Record.Name)
 			p.Codes = append(p.Codes, portalCode{d.Record.Name, d.Definition.Title})
 		}
+	}
+	if names == nil && lapse != nil {
+		return lapse
 	}
 	if p.Names = strings.Join(names, ","); names == nil {
 		return httperror.NotFound(fmt.Sprintf("the portal asks for %.300s; these codes do not exist here, or the "+

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"net/url"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -17,7 +18,8 @@ type programPage struct {
 	User, Machine, Code   string
 	May                   string // what the program may do
 	Until                 time.Time
-	Done                  bool // the user has confirmed it
+	Done                  bool   // the user has confirmed it
+	RenewURL              string // see renewURL
 }
 
 // scopeTexts say what a program with a token may do.
@@ -40,10 +42,22 @@ func (h *Handlers) sendProgramLogin(c *fiber.Ctx, signed string, done bool) erro
 	if user.Anonymous {
 		return auth.ErrUnauthenticated // the login page leads back to this one
 	}
+
+	// A browser that is still logged in would not come by the provider, and "consort login" would renew nothing.
+	account, err := h.Accounts.Account(request.Context(c), user, user.Name)
+	if err != nil {
+		return err
+	}
+	back := page.Path(c, "login", "program") + "?" + url.Values{"request": {signed}, "renewed": {"1"}}.Encode()
+	renew := h.renewURL(c, account.User, back)
+	if renew != "" && !done && c.Query("renewed") == "" {
+		return page.SeeOther(c, renew)
+	}
+
 	return h.pages.Send(c, "program", page.Page{Title: "Log in a program", Section: "login", Content: programPage{
 		Action: page.Path(c, "login", "program"), Request: signed, Back: page.Path(c) + "/",
 		User: user.Name, Machine: login.Machine, Code: code, May: scopeTexts[login.Scope],
-		Until: time.Now().AddDate(0, 0, login.Days), Done: done,
+		Until: time.Now().AddDate(0, 0, login.Days), Done: done, RenewURL: renew,
 	}})
 }
 

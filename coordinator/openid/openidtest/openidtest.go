@@ -42,6 +42,7 @@ func New(t testing.TB) *Provider {
 	p := &Provider{t: t, key: key, Method: jwt.SigningMethodEdDSA, Key: key, UserInfo: map[string]any{"sub": "17"}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /.well-known/openid-configuration", p.configuration)
+	mux.HandleFunc("GET /auth", p.authorize)
 	mux.HandleFunc("GET /keys", p.keys)
 	mux.HandleFunc("POST /token", p.token)
 	mux.HandleFunc("GET /userinfo", p.userInfo)
@@ -111,6 +112,21 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		p.t.Error(err)
 	}
 	p.reply(w, map[string]any{"access_token": "the-access-token", "token_type": "Bearer", "id_token": signed})
+}
+
+// SetPerson chooses who logs in next. The name is also the subject. Without groups, the claim "groups" is missing.
+func (p *Provider) SetPerson(name string, groups ...string) {
+	p.UserInfo = map[string]any{"sub": name, "preferred_username": name}
+	p.Claims = map[string]any{"sub": name}
+	if len(groups) > 0 {
+		p.Claims["groups"] = groups
+	}
+}
+
+// authorize logs the person in without asking, for a client that follows redirects.
+func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
+	answer := p.LogIn(p.URL + r.URL.RequestURI())
+	http.Redirect(w, r, r.FormValue("redirect_uri")+"?"+answer.Encode(), http.StatusSeeOther)
 }
 
 // LogIn does what a browser and its user do at the provider. address is where the browser was sent. It returns the query

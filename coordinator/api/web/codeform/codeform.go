@@ -115,7 +115,7 @@ func (f *codeForm) takeEarlier(form *request.Form, field string) error {
 		var err error
 		f.earlier, err = f.Jobs.Get(f.ctx, f.user, f.code.Name, values[0])
 		if s := httperror.Classify(err).Status; err != nil && (s == http.StatusForbidden || s == http.StatusNotFound) {
-			return httperror.NoSuchJob()
+			return auth.Hide(err, httperror.NoSuchJob())
 		}
 		return err
 	}

@@ -82,7 +82,7 @@ func (h *Handlers) readJob(c *fiber.Ctx) (*jobs.Job, error) {
 	}
 	j, err := h.Jobs.Get(request.Context(c), request.Principal(c), "", id)
 	if err != nil {
-		return nil, httperror.HideForbidden(err)
+		return nil, httperror.HideForMethod(c.Method(), err)
 	}
 	return j, nil
 }

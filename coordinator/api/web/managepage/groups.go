@@ -46,7 +46,7 @@ func (h *Handlers) groups(c *fiber.Ctx) (rows []groupRow, err error) {
 	users, err := h.Accounts.Users(ctx, p)
 	members := map[string][]*state.User{}
 	for _, u := range users {
-		for _, group := range u.Groups {
+		for _, group := range u.Memberships() {
 			members[group] = append(members[group], u)
 		}
 	}

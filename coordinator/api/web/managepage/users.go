@@ -31,7 +31,7 @@ type userRow struct {
 
 func userRowOf(c *fiber.Ctx, u *state.User) userRow {
 	return userRow{u.Name, path(c, "users", u.Name), u.FullName, u.Email, strings.Join(u.Roles, ", "),
-		strings.Join(u.Groups, ", "), u.Disabled}
+		strings.Join(u.Memberships(), ", "), u.Disabled}
 }
 
 func (h *Handlers) showUsers(c *fiber.Ctx) error {
@@ -41,7 +41,7 @@ func (h *Handlers) showUsers(c *fiber.Ctx) error {
 	}
 	content := usersPage{frame: h.frame(c, "users")}
 	all, content.Search = find(c, all, func(u *state.User) string {
-		return strings.Join(slices.Concat([]string{u.Name, u.FullName, u.Email}, u.Roles, u.Groups), " ")
+		return strings.Join(slices.Concat([]string{u.Name, u.FullName, u.Email}, u.Roles, u.Memberships()), " ")
 	})
 	for _, u := range all {
 		content.Rows = append(content.Rows, userRowOf(c, u))
@@ -61,6 +61,8 @@ func (h *Handlers) addUser(c *fiber.Ctx, f *form) error {
 type userPage struct {
 	frame
 	userRow
+	OperatorGroups   string // the form has only these
+	Grants           []page.Grant
 	Limits           limits
 	Created, Removed time.Time
 	Jobs, Space      string // that the user has now
@@ -92,6 +94,7 @@ func (h *Handlers) sendUser(c *fiber.Ctx, invitation string) error {
 	content := userPage{
 		frame: h.frame(c, "users", name), userRow: userRowOf(c, a.User), Limits: limitsOf(a.User.MaxJobs, a.User.MaxBytes),
 		Created: state.Time(a.User.CreatedUs), Removed: state.Time(a.User.RemovedUs), Invitation: invitation,
+		OperatorGroups: strings.Join(a.User.Groups, ", "), Grants: page.Grants(a.User),
 		CanInvite: a.User.Application == "", InvitationEnd: invitationEnd(a.User),
 		Jobs: usedOf(a.UsedJobs, a.MaxJobs, page.Number), Space: usedOf(a.UsedBytes, a.MaxBytes, page.Bytes),
 		JobsURL: page.Path(c, "jobs") + "?owner=" + url.QueryEscape(name),
