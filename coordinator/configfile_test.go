@@ -13,6 +13,8 @@ import (
 // TestTokenErrors checks that errors in tokens and in [mail] have file, line and key.
 func TestTokenErrors(t *testing.T) {
 	good := auth.HashToken("secret")
+	const provider = "data = 'd'\n[openid]\nissuer = 'https://iam.example.org'\nclient_id = 'c'\n"
+	const mapping = provider + "groups_claim = 'groups'\n[openid.groups]\n"
 	for _, c := range []struct{ text, want string }{
 		{"data = 'd'\n[[token]]\nname = 'a'\nsha256 = '" + good + "'\n", ""},
 		{"data = 'd'\n[[token]]\nname = 'a'\nsha256 = 'abc'\n", ":4: token[0].sha256: must be 64 hexadecimal digits"},
@@ -56,6 +58,16 @@ func TestTokenErrors(t *testing.T) {
 		},
 		{"data = 'd'\n[openid]\nissuer = 'iam.example.org'\n", ":3: openid.issuer: must be the https URL"},
 		{"data = 'd'\n[openid]\nissuer = 'https://iam.example.org'\n", ":2: openid.client_id: is missing"},
+		{mapping + "'/hess/members' = 'hess'\n'urn:geant:x.org:group:cta#x.org' = 'cta'\n", ""},
+		{mapping + "'/a' = 'users'\n", ":7: openid.groups./a: a provider cannot choose the members of the group users"},
+		{mapping + "hess = '/hess'\n", `:7: openid.groups.hess: "/hess" cannot be the name of a group`},
+		{mapping + "'x.org' = 'A'\n", `:7: openid.groups.x.org: "A" cannot be the name of a group`},
+		{mapping + "'/a' = ['a', 'b']\n", ":7: openid.groups."},
+		{mapping + "'/a' = 'a'\ngroups_valid = 'week'\n", ":8: openid.groups.groups_valid: is a key of the provider"},
+		{mapping, `:5: openid.groups_claim: needs a table "groups"`},
+		{provider + "[openid.groups]\na = 'a'\n", ":2: openid.groups_claim: is missing"},
+		{provider + "groups_valid = '1d'\n", ":5: openid.groups_valid: has no effect without groups_claim"},
+		{provider + "groups_claim = 'g'\ngroups_valid = '0'\ngroups = {a = 'a'}\n", ":6: openid.groups_valid: must be longer"},
 	} {
 		path := filepath.Join(t.TempDir(), "coordinator.toml")
 		if err := os.WriteFile(path, []byte(c.text), 0o600); err != nil {

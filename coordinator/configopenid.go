@@ -58,6 +58,8 @@ func (f *FileOpenID) checkGroups() (key, problem string) {
 	}
 	for _, value := range slices.Sorted(maps.Keys(f.Groups)) {
 		switch group := f.Groups[value]; {
+		case value == "groups_valid" || value == "groups_claim":
+			return "groups." + value, "is a key of the provider's table; move it above the table of the groups"
 		case value == "":
 			return "groups", "a value of the claim cannot be empty"
 		case group == state.GroupUsers || group == state.GroupAnonymous:

@@ -146,6 +146,13 @@ func (s *Service) findTarget(v *state.View, p auth.Principal, target string, isE
 	}
 	switch len(found) {
 	case 0:
+		isFound := func(renewed auth.Principal) bool {
+			_, err := s.findTarget(v, renewed, target, isExact)
+			return err == nil
+		}
+		if lapse := s.cfg.Guard.Refuse(p, auth.ErrForbidden, isFound); auth.IsLapsed(lapse) {
+			return nil, lapse
+		}
 		return nil, hidden(invalidAfter("there is no job or sweep %.100q that you may read; --after takes JOB, SWEEP, "+
 			"SWEEP_ROW or none, and the prefixes afterok:, afterany:, afternotok:, after: and aftercorr:", target))
 	case 1:

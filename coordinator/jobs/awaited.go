@@ -128,6 +128,10 @@ func (s *Service) awaitSweep(
 	})
 	switch {
 	case errors.Is(err, command.ErrNotFound), err == nil && !s.mayReadSweep(p, sweep):
+		mayRead := func(renewed auth.Principal) bool { return err == nil && s.mayReadSweep(renewed, sweep) }
+		if lapse := s.cfg.Guard.Refuse(p, auth.ErrForbidden, mayRead); auth.IsLapsed(lapse) {
+			return nil, lapse
+		}
 		return nil, hidden(invalidInput(declared.Name, "there is no sweep %q that you may read", parts.Sweep))
 	case err != nil:
 		return nil, err

@@ -13,9 +13,12 @@ func (p *Provider) Postpone(login *Login) (ticket, cookie string) {
 		Email: login.Identity.Email,
 	}
 	groups := login.Identity.Groups
-	a.GroupsEnd, a.GroupsUnknown = p.now().Add(groups.Valid), groups.Unknown
+	a.GroupsUnknown = groups.Unknown
 	for value := range groups.Mapped {
 		a.Groups = append(a.Groups, shortValue(value))
+	}
+	if len(a.Groups) > 0 {
+		a.GroupsEnd = p.now().Add(groups.Valid)
 	}
 	return p.derive(a, confirmPurpose), p.cookie(a, confirmPurpose)
 }
@@ -28,9 +31,10 @@ func (p *Provider) Confirm(ticket string, cookies []string) (*Login, error) {
 		return nil, err
 	}
 	id := Identity{Subject: p.cfg.Issuer + " " + a.Subject, Email: a.Email, IsConfirmed: true}
-	id.Groups = Groups{
-		Mapped: p.mapGroups(func(value string) bool { return slices.Contains(a.Groups, shortValue(value)) }),
-		Valid:  a.GroupsEnd.Sub(p.now()), Unknown: a.GroupsUnknown,
+	id.Groups.Unknown = a.GroupsUnknown
+	if len(a.Groups) > 0 {
+		id.Groups.Mapped = p.mapGroups(func(value string) bool { return slices.Contains(a.Groups, shortValue(value)) })
+		id.Groups.Valid = a.GroupsEnd.Sub(p.now())
 	}
 	return &Login{Identity: id, Next: a.Next}, nil
 }

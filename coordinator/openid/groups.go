@@ -42,10 +42,11 @@ func (p *Provider) GroupMap() (groups map[string]string, valid time.Duration) {
 // readGroups returns the groups by the claims of the ID token or, if it lacks the claim, by those of the user info.
 // infoProblem says why there is no user info.
 func (p *Provider) readGroups(token, info claims, infoProblem string) Groups {
-	name, groups := p.cfg.GroupsClaim, Groups{Valid: p.cfg.GroupsValid}
+	name := p.cfg.GroupsClaim
 	if name == "" {
-		return groups
+		return Groups{}
 	}
+	groups := Groups{Valid: p.cfg.GroupsValid}
 	source := token
 	if !source.has(name) {
 		source = info

@@ -61,6 +61,7 @@ func TestJobsOfDisabledUserWait(t *testing.T) {
 	waiting := w.alice.ok("job submit trial")
 	w.operator.want(0, "running jobs of alice: 1.", "user set alice --disabled")
 	w.operator.want(0, "consort job abort --owner alice", "user set alice --disabled")
+	w.operator.want(0, "and tokens that alice has issued for others, stop working", "user set alice --disabled")
 	w.TakeLeaseOf(w.bob.ok("job submit trial")).Commit(siteapi.Facts{}, coordtest.MainOutput("bob's"))
 	w.WantWords(w.job(waiting).Reason, "its owner's account is disabled")
 

@@ -21,7 +21,8 @@ import (
 const keycloakFolder = "/opt/consort-tests/keycloak" // of scripts/keycloak-install
 
 // keycloakRealm has invented people. The password of each is the name.
-const keycloakRealm = `{"realm": "observatory", "enabled": true, "groups": [{"name": "radio-astronomy"}],
+const keycloakRealm = `{"realm": "observatory", "enabled": true,
+"groups": [{"name": "radio-astronomy"}, {"name": "hess", "subGroups": [{"name": "members"}]}],
 "roles": {"realm": [{"name": "observer"}]}, "users": [%s, %s, %s]}`
 
 func keycloakUser(name, more string) string {
@@ -57,7 +58,8 @@ func newKeycloakWorld(t *testing.T) *keycloakWorld {
 	})
 
 	const member = `, "groups": ["radio-astronomy"]`
-	realm := fmt.Sprintf(keycloakRealm, keycloakUser("ada", member+`, "realmRoles": ["observer"]`),
+	realm := fmt.Sprintf(keycloakRealm,
+		keycloakUser("ada", `, "groups": ["radio-astronomy", "/hess/members"], "realmRoles": ["observer"]`),
 		keycloakUser("fay", member), keycloakUser("gus", ""))
 	w.admin("kcadm.sh config credentials --server http://" + address + " --realm master --user admin --password admin\n" +
 		"kcadm.sh create realms -f - <<'END'\n" + realm + "\nEND")
@@ -159,6 +161,35 @@ func (v *visitor) wantUser(name string) *visitor {
 	return v
 }
 
+// checkGroups maps a subgroup as the manual does. client is the path of the client for kcadm.sh.
+func (w *keycloakWorld) checkGroups(client string, logIn func(name string) *visitor) {
+	t := w.t
+	t.Log("groups from the provider, in a claim that only the user info has")
+	w.admin(`kcadm.sh create ` + client + `/protocol-mappers/models -r observatory -b '{"name": "paths",
+		"protocol": "openid-connect", "protocolMapper": "oidc-group-membership-mapper",
+		"config": {"claim.name": "paths", "full.path": "true", "userinfo.token.claim": "true"}}'`)
+	const last = `require_values = ["radio-astronomy"]`
+	w.restart(last, last+"\ngroups_claim = 'paths'\n[openid.groups]\n'/hess/members' = 'hess'")
+	operator := w.operator(t)
+	if err := operator.AddGroup(t.Context(), userapi.SaveGroup{Name: "hess"}); err != nil {
+		t.Fatal(err)
+	}
+	wantGroups := func(want string) {
+		t.Helper()
+		logIn("ada").wantUser("ada")
+		account, err := operator.Account(t.Context(), "ada")
+		if err != nil || strings.Join(account.Memberships(), " ") != want {
+			t.Fatalf("after her login, ada's account is %+v, %v; want the groups %q", account, err, want)
+		}
+	}
+
+	wantGroups("hess")
+	const field = " -r observatory --fields id --format csv --noquotes"
+	w.admin(`kcadm.sh delete -r observatory users/$(kcadm.sh get users -q username=ada` + field +
+		`)/groups/$(kcadm.sh get group-by-path/hess/members` + field + `)`)
+	wantGroups("")
+}
+
 func TestKeycloak(t *testing.T) {
 	testenv.Soak(t)
 	w := newKeycloakWorld(t)
@@ -186,6 +217,8 @@ func TestKeycloak(t *testing.T) {
 	logIn("gus").wantUser("")
 	v := logIn("ada").wantUser("ada")
 	v.read(v.client.PostForm(w.url+"/logout", nil)).open(button).wantUser("").logIn("ada").wantUser("ada")
+
+	w.checkGroups(client, logIn)
 
 	t.Log("lightweight access tokens")
 	w.admin(`kcadm.sh update ` + client + ` -r observatory -s 'attributes."client.use.lightweight.access.token.enabled"=true'`)

@@ -88,7 +88,9 @@ func formatEventID(numbers []uint64) string {
 	return strings.Join(parts, ".")
 }
 
-func isGone(err error) bool { return httperror.Classify(err).Status == http.StatusNotFound }
+func isGone(err error) bool {
+	return httperror.Classify(err).Status == http.StatusNotFound || auth.IsLapsed(err)
+}
 
 // eventReader makes the events for one caller.
 type eventReader struct {
@@ -113,7 +115,7 @@ func (r eventReader) read(ctx context.Context, s subject) (userapi.Event, error)
 	}
 	j, err := r.h.Jobs.Head(ctx, r.p, "", s.id)
 	if err = httperror.HideForbidden(err); isGone(err) {
-		return userapi.Event{}, httperror.NotFound(fmt.Sprintf("there is no job %.40q", s.id))
+		return userapi.Event{}, auth.Hide(err, httperror.NotFound(fmt.Sprintf("there is no job %.40q", s.id)))
 	} else if err != nil {
 		return userapi.Event{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
+	"consort/coordinator/auth"
 	"consort/coordinator/provenance"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -227,7 +228,7 @@ func (h *Handlers) getLineage(c *fiber.Ctx) error {
 // hideForbiddenNode returns the same error for a node that does not exist and one that the caller must not see.
 func hideForbiddenNode(err error) error {
 	if f := httperror.Classify(err); f.Status == http.StatusForbidden || f.Status == http.StatusNotFound {
-		return httperror.NotFound("unknown identifier, or you have no right to read it")
+		return auth.Hide(err, httperror.NotFound("unknown identifier, or you have no right to read it"))
 	}
 	return err
 }
@@ -439,6 +440,9 @@ func (h *Handlers) postRetraction(c *fiber.Ctx) error {
 // hideUnknownNode is hideForbiddenNode for changes: it keeps 403, so that users who can read a file see why they cannot
 // retract it.
 func hideUnknownNode(err error) error {
+	if auth.IsLapsed(err) { // a membership gives no right to retract
+		err = errors.Unwrap(err)
+	}
 	if httperror.Classify(err).Status == http.StatusNotFound {
 		return hideForbiddenNode(err)
 	}
