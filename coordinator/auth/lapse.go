@@ -42,6 +42,15 @@ func Hide(refusal, hidden error) error {
 	return hidden
 }
 
+// WithoutLapse returns the plain refusal of a LapsedError, and any other error as it is. It is for a request that reads
+// something in order to change it: a membership gives no right to do that, so a new login would not help.
+func WithoutLapse(err error) error {
+	if lapsed, ok := errors.AsType[*LapsedError](err); ok {
+		return lapsed.refusal
+	}
+	return err
+}
+
 // inEffect returns the record of p with the memberships that count now. It may be nil.
 func (g *Guard) inEffect(p Principal) *state.User {
 	user := g.accounts.User(p.Name)

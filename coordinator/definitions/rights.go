@@ -46,11 +46,8 @@ func (s *Service) MayReadSource(p auth.Principal, name, version string) bool {
 // FindOwn is Find for a definition that p may change.
 func (s *Service) FindOwn(p auth.Principal, ref string) (*Published, error) {
 	found, err := s.Find(p, ref)
-	if auth.IsLapsed(err) { // no membership gives the right to change it
-		return nil, errors.Unwrap(err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, auth.WithoutLapse(err)
 	}
 	return found, s.AllowChange(p, found.Record.Name)
 }

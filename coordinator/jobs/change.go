@@ -154,7 +154,7 @@ func (s *Service) DeleteMany(ctx context.Context, p auth.Principal, ids []string
 func (s *Service) mayChange(ctx context.Context, p auth.Principal, list, id string) error {
 	j, err := s.Head(ctx, p, list, id)
 	if err != nil {
-		return err
+		return auth.WithoutLapse(err)
 	}
 	return s.cfg.Guard.Allow(p, auth.ChangeJob, auth.Job(j))
 }

@@ -36,7 +36,10 @@ func TestGroupsClaim(t *testing.T) {
 			info: claims{"realm_access": claims{"roles": both}}, want: "cta hess",
 		},
 		{what: "objects", token: claims{"groups": []any{claims{"name": urn}}}, problem: "neither a string nor a list"},
-		{what: "overage", token: claims{"_claim_names": claims{"groups": "src1"}}, problem: "a reference"},
+		{
+			what: "overage", problem: "a reference",
+			token: claims{"_claim_names": claims{"groups": "src1"}, "_claim_sources": claims{"src1": claims{}}},
+		},
 		{what: "short overage", token: claims{"hasgroups": true}, infoStatus: http.StatusForbidden, problem: "a reference"},
 		{what: "refused user info", infoStatus: http.StatusUnauthorized, problem: "neither renewed", unknown: true},
 		{what: "needless user info", token: claims{"groups": urn}, infoStatus: http.StatusUnauthorized, want: "cta"},

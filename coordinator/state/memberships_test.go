@@ -50,7 +50,7 @@ func TestProviderGroups(t *testing.T) {
 	}
 	w.ok(&command.SaveGroup{Name: GroupAnonymous})
 	w.ok(&command.AddApplicationUser{User: "x@portal", Application: "portal"})
-	before := len(w.audit(AuditQuery{User: "ada"}))
+	before := len(w.audit(AuditQuery{User: "ada", Limit: 100}))
 
 	w.by("ada", loginWith("iam", "hess", "missing", "portal", GroupAnonymous))
 	want("after a login", "users hess", 7, "hess")
@@ -71,7 +71,7 @@ func TestProviderGroups(t *testing.T) {
 	w.by("root", &command.ConnectOpenID{User: "ada", OnlyIssuer: "iam"})
 	want("without the identity", "users", 0, "users")
 
-	entries := w.audit(AuditQuery{User: "ada"})
+	entries := w.audit(AuditQuery{User: "ada", Limit: 100})
 	slices.Reverse(entries)
 	entries = slices.DeleteFunc(entries[before:], func(e string) bool { return strings.Contains(e, "subject") })
 	diff(t, []string{

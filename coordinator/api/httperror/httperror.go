@@ -77,11 +77,10 @@ func HideForbidden(err error) error {
 	return err
 }
 
-// HideForMethod is HideForbidden for a job that is read before a request acts on it. A membership only ever gives the
-// right to read, so a new login would help only a request that changes nothing.
+// HideForMethod is HideForbidden for a job that is read before a request acts on it. See auth.WithoutLapse.
 func HideForMethod(method string, err error) error {
-	if auth.IsLapsed(err) && method != http.MethodGet && method != http.MethodHead {
-		return NoSuchJob()
+	if method != http.MethodGet && method != http.MethodHead {
+		err = auth.WithoutLapse(err)
 	}
 	return HideForbidden(err)
 }

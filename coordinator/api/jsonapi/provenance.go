@@ -440,9 +440,7 @@ func (h *Handlers) postRetraction(c *fiber.Ctx) error {
 // hideUnknownNode is hideForbiddenNode for changes: it keeps 403, so that users who can read a file see why they cannot
 // retract it.
 func hideUnknownNode(err error) error {
-	if auth.IsLapsed(err) { // a membership gives no right to retract
-		err = errors.Unwrap(err)
-	}
+	err = auth.WithoutLapse(err)
 	if httperror.Classify(err).Status == http.StatusNotFound {
 		return hideForbiddenNode(err)
 	}

@@ -49,6 +49,7 @@ func newMemberWorld(t *testing.T, change ...func(*openid.Config)) *memberWorld {
 		c.OpenID = []openid.Config{provider}
 		c.WallClock = func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) }
 	})
+	w.Site.Clock = w.Config.WallClock
 	w.must(w.API().AddGroup(t.Context(), userapi.SaveGroup{Name: "hess"}))
 	w.logIn(hessMembers)
 	token, err := w.API().AddToken(t.Context(), userapi.AddToken{User: "ada"})
@@ -273,7 +274,7 @@ func TestLapseSaysToLogInAgain(t *testing.T) {
 		"sweep":             send("POST", "/sweeps", `{"name": "a", "definition": "trial", "each": [{"name": "number", "text": "1"}]}`),
 		"shared input":      post(w.token, "/rest/strict", "data", "consort:"+shared+"/answer"),
 		"gathered input":    post(w.token, "/rest/strict", "data", "sweep:bob:s/answer"),
-		"dependency":        post(w.token, "/rest/strict", "AFTER", shared),
+		"dependency":        post(w.token, "/rest/strict", "RESOURCE_AFTER", shared),
 		"definition":        get("/api/v1/definitions/trial"),
 		"shared job in UWS": get("/rest/strict/" + shared),
 		"shared job":        get("/api/v1/jobs/" + shared),

@@ -53,6 +53,9 @@ func (h *Handlers) open(c *fiber.Ctx) (*sweepView, error) {
 		}
 	}
 	v.Sheet, err = h.Sweeps.Open(request.Context(c), v.user, name)
+	if c.Method() == fiber.MethodPost {
+		err = auth.WithoutLapse(err)
+	}
 	return v, err
 }
 
