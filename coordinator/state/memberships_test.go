@@ -78,8 +78,8 @@ func TestProviderGroups(t *testing.T) {
 		"ada: join user ada (ada) groups from iam: hess",
 		"leader: lapse user ada (ada) groups from iam: hess",
 		"ada: join user ada (ada) groups from iam: hess",
-		"ada: leave user ada (ada) groups from iam: hess",
 		"ada: join user ada (ada) groups from iam: cta",
+		"ada: leave user ada (ada) groups from iam: hess",
 		"root: leave user ada (ada) groups from iam: cta",
 	}, entries)
 

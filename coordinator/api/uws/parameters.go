@@ -159,7 +159,7 @@ func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, store 
 func (h *Handlers) changeableTarget(c *fiber.Ctx) (target, error) {
 	j, t, err := h.readHead(c)
 	if err != nil {
-		return t, auth.WithoutLapse(err)
+		return t, err
 	}
 	if err := h.Guard.Allow(t.Principal, auth.ChangeJob, auth.Job(j)); err != nil {
 		return t, err

@@ -241,6 +241,9 @@ func (h *Handlers) readHead(c *fiber.Ctx) (*state.Job, target, error) {
 		return nil, t, err
 	}
 	j, err := h.Jobs.Head(request.Context(c), t.Principal, t.list, t.id)
+	if c.Method() != fiber.MethodGet && c.Method() != fiber.MethodHead {
+		err = auth.WithoutLapse(err)
+	}
 	return j, t, err
 }
 
