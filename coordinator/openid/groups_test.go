@@ -75,3 +75,32 @@ func TestGroupsClaim(t *testing.T) {
 		}
 	}
 }
+
+// TestGroupsByRedirect logs in as a plain HTTP client does, which follows the provider's redirect.
+func TestGroupsByRedirect(t *testing.T) {
+	p := openidtest.New(t)
+	p.SetPerson("ada", "/hess/members")
+	cfg := config(p)
+	cfg.GroupsClaim, cfg.Groups = "groups", map[string]string{"/hess/members": "hess"}
+	at := openid.New(cfg, secret, time.Now)
+	address, cookie, err := at.Begin(t.Context(), redirect, "", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	client := p.Client()
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	answer, err := client.Get(address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	back, err := answer.Location()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := at.Finish(t.Context(), redirect, back.Query(), []string{cookie})
+	if err != nil || got.Identity.Name != "ada" || !maps.Equal(got.Identity.Groups.Mapped, cfg.Groups) {
+		t.Errorf("got %+v, %v; want ada in the group hess", got, err)
+	}
+}
