@@ -63,6 +63,8 @@ type Principal struct {
 	IgnoresPublic bool
 	// Rehearsal counts as a public result, so that its owner can see what the public would.
 	Rehearsal *Rehearsal
+
+	renewedAt string // the issuer of a provider whose lapsed groups count; see Guard.Refuse
 }
 
 // Command returns the command with which p changes something.
@@ -136,6 +138,8 @@ type Config struct {
 	GuestCodes []string
 	// OwnSite is a site in the same process (consort dev). It needs no grants. It may be empty.
 	OwnSite string
+	// WallClock is this node's wall clock. Default: time.Now.
+	WallClock func() time.Time
 }
 
 // Guard authenticates callers and decides what they may do. It follows the accounts in the state without a restart.

@@ -47,7 +47,7 @@ func (s *Service) MayReadSource(p auth.Principal, name, version string) bool {
 func (s *Service) FindOwn(p auth.Principal, ref string) (*Published, error) {
 	found, err := s.Find(p, ref)
 	if err != nil {
-		return nil, err
+		return nil, auth.WithoutLapse(err)
 	}
 	return found, s.AllowChange(p, found.Record.Name)
 }
