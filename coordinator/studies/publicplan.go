@@ -103,6 +103,8 @@ func (s *Service) publishable(ctx context.Context, p auth.Principal, id string) 
 	}
 
 	switch err := s.Guard.Allow(p, auth.PublishJob, auth.Job(j.Job)); {
+	case auth.IsLapsed(err):
+		return nil, err
 	case err != nil && j.Owner != p.Owner():
 		return nil, fmt.Errorf("%w: only the owner of a job can make it public", err)
 	case err != nil:
