@@ -67,6 +67,8 @@ type getFlags struct {
 	jobFilter
 	dir     string
 	replace bool
+
+	provenance bool
 }
 
 func (f *getFlags) add(cmd *cobra.Command) {
@@ -91,9 +93,11 @@ others and then fails, unless you name them.
 A folder result appears under its name only when it is complete, and is never merged with an existing directory. If a
 directory with that name has different content, --replace moves the whole directory to .consort-replaced.
 
+--provenance also saves ID.prov.json: the provenance of the job and of all jobs before it, in PROV-JSON.
+
 With filters, each job's results go into a subdirectory named after the job's id, and all arguments are result names.`,
 		`  consort job results get j01ke5nz -d out
-  consort job results get j01ke5nz result
+  consort job results get j01ke5nz result --provenance
   consort job results get j01ke5nz images -d out --replace
   consort job results get --label night-42 -d out`,
 		func(cmd *cobra.Command, args []string) error {
@@ -106,6 +110,7 @@ With filters, each job's results go into a subdirectory named after the job's id
 		return a.getResults(cmd, c, &f, args)
 	})
 	f.add(cmd)
+	cmd.Flags().BoolVar(&f.provenance, "provenance", false, "also save the job's provenance next to the files")
 	a.acceptFilters(cmd, &f.jobFilter)
 	return cmd
 }
@@ -136,6 +141,9 @@ func (a *App) getResults(cmd *cobra.Command, c *userapi.Client, f *getFlags, nam
 			return nil
 		}
 		wanted, lacks[i] = withoutGone(job, wanted)
+		if f.provenance { // the results are of use without it
+			lacks[i] = errors.Join(lacks[i], d.readProvenance(ctx, job))
+		}
 		if job.Incomplete && len(names) == 0 {
 			lacks[i] = errors.Join(lacks[i], fmt.Errorf("job %s ended as %s, so some of its results are missing", job.ID, job.Phase))
 		}

@@ -38,11 +38,13 @@ type resultDownload struct {
 
 	step  *history.Step
 	paths map[string]string // of the results, by their ids
+
+	provenance *provenanceFile // nil: it is not saved
 }
 
 // fetchedFile is an element of the JSON output of "results get".
 type fetchedFile struct {
-	Result  string `json:"result"`
+	Result  string `json:"result"` // empty for the provenance
 	Path    string `json:"path"`
 	Size    int64  `json:"size"`
 	SHA256  string `json:"sha256"`
@@ -82,6 +84,10 @@ func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wan
 	}
 	var fetched atomic.Int64
 	d.Fetch = func(staging string, files []*delivery.File) error {
+		files, err := f.provenance.stage(staging, files)
+		if err != nil {
+			return err
+		}
 		return receive.Fetch(ctx, f.client, staging, files, func(n int64) {
 			fetched.Add(n)
 			f.meter.add(n)
@@ -90,7 +96,9 @@ func (f *resultDownload) fetchResults(ctx context.Context, job *userapi.Job, wan
 
 	report, err := d.Run(ctx)
 	for _, file := range d.Files {
-		fetched.Add(-file.Size)
+		if !f.provenance.is(file) {
+			fetched.Add(-file.Size)
+		}
 	}
 	f.meter.add(-fetched.Load()) // the files that were here already
 	f.reportDelivery(job, d, dir, report, err == nil)
@@ -152,6 +160,10 @@ func (f *resultDownload) describe(ctx context.Context, job string, wanted []user
 			return nil, err
 		}
 	}
+	if p := f.provenance; p != nil {
+		p.file.Path = names.add("", job+provenanceEnding)
+		d.Files = append(d.Files, p.file)
+	}
 	return d, nil
 }
 
@@ -190,7 +202,9 @@ func (f *resultDownload) reportDelivery(job *userapi.Job, d *delivery.Delivery, 
 			if !isPlaced && !isWhole {
 				continue
 			}
-			note(file)
+			if !f.provenance.is(file) { // no job has made it
+				note(file)
+			}
 			shown := filepath.Join(dir, file.Path)
 			if f.app.output != jsonFormat && !f.isSilent {
 				fmt.Fprintln(out, shown)

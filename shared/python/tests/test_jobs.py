@@ -37,6 +37,22 @@ def test_chain(c):
         job["clean"]
 
 
+def test_save_with_provenance(c):
+    job = c["probe"]()
+    name = f"{job.id}.prov.json"
+    for _ in range(2):
+        job["answer"].save("out/", provenance=True)
+    assert job.info["results"][0]["sha256"] in Path("out", name).read_text()
+
+    Path("out", name).write_text("mine")
+    with pytest.raises(FileExistsError, match="prov.json .*replace=True"):
+        job["answer"].save("out/", provenance=True)
+    assert Path("out", name).read_text() == "mine"
+
+    assert job["answer"].save(name, provenance=True, replace=True).read_bytes() == job["answer"].bytes()
+    assert job.id in Path(f"{job.id}.prov-2.json").read_text()
+
+
 def test_chain_needs_no_wait(c, endless):
     second = c["probe"](input=endless)
     assert second.phase == "QUEUED" and endless.id in repr(second)

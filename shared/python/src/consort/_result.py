@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from . import _download, _tables
 from ._errors import ConsortError, suggestion
 from ._http import Json, path, read_json
-from ._save import Wanted, save_all, target_of
+from ._save import Wanted, save_all, save_provenance, target_of
 
 if TYPE_CHECKING:
     from ._job import Job
@@ -65,17 +65,26 @@ class Result:
         target, query = path("jobs", self.job.id, "results", self.name, "table"), {"path": self._member or None}
         return self.job._connection.send("GET", target, read_json, params=query, timeout=(10, 600))
 
-    def save(self, path: str | os.PathLike[str] = ".", *, replace: bool = False) -> Path:
+    def save(self, path: str | os.PathLike[str] = ".", *, replace: bool = False, provenance: bool = False) -> Path:
         """Write it to a path, or into a folder that exists or ends with "/". Return where it is.
 
         A collection is always written into a folder. There, the code has chosen the names, so a file with other content
         raises FileExistsError, unless `replace` is true. A file that `path` names is replaced.
+
+        With `provenance`, the provenance of the job and of all jobs before it is written next to the result, as the
+        PROV-JSON file JOB.prov.json.
         """
         file, place = self._file(), Path(path).expanduser()
         if place.is_dir() or file.get("collection") or os.fspath(path).endswith(("/", os.sep)):
-            return save_all(self.job._connection, [Wanted(self.job.id, file, place)], replace)[0]
-        _download.save(self.job._connection, target_of(self.job.id, file), file, place, replace=True)
-        return place
+            folder, saved = place, save_all(self.job._connection, [Wanted(self.job.id, file, place)], replace)[0]
+        else:
+            _download.save(self.job._connection, target_of(self.job.id, file), file, place, replace=True)
+            folder, saved = place.parent, place
+        if provenance:
+            members = self._members() if file.get("collection") else {}
+            results = [saved, *(_download.below(folder, member) for member in members)]
+            save_provenance(self.job._connection, self.job.info, folder, results, replace)
+        return saved
 
     def files(self) -> dict[str, Result]:
         """Return the files of a collection by their paths."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+import os
 import threading
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
@@ -10,11 +12,15 @@ from pathlib import Path
 from typing import NamedTuple, TypeVar
 from weakref import WeakValueDictionary
 
-from . import _download
-from ._http import Connection, Json, path
+import requests
+
+from . import _access, _download
+from ._errors import ConsortError, printable
+from ._http import Connection, Json, path, read_body
 
 _PARALLEL_REQUESTS = 8
 _LARGEST_PARALLEL = 1 << 20  # bytes
+_MAX_PROVENANCE_STARTS = 100  # of ProvSAP
 
 _claims: WeakValueDictionary[Path, threading.Lock] = WeakValueDictionary()
 _claims_guard = threading.Lock()
@@ -66,6 +72,45 @@ def save_all(connection: Connection, results: Sequence[Wanted], replace: bool) -
             save(file)
     _in_parallel(save, quick)
     return [root for root, _ in plans]
+
+
+def save_provenance(connection: Connection, info: Json, folder: Path, results: Sequence[Path], replace: bool) -> None:
+    """Write the provenance of a job into a folder. It never takes the place of one of the saved results."""
+    job = info["id"]
+
+    def read(answer: requests.Response) -> bytes:
+        if answer.headers.get("Consort-Query-Status"):
+            raise ConsortError(
+                f"the provenance of job {job} is not saved, because it has more jobs than one document can have; "
+                f"save a part with: consort prov export {job} --depth STEPS"
+            )
+        return read_body(answer)
+
+    starts = [f"job:{job}", *(f"consort:{job}/{result['id']}" for result in info["results"])]
+    direction = "BACK"
+    if len(starts) > _MAX_PROVENANCE_STARTS:  # then the document also has the jobs that have used the results
+        starts, direction = starts[:1], "BOTH"
+    query = {"ID": starts, "RESPONSEFORMAT": "PROV-JSON", "DEPTH": "ALL", "DIRECTION": direction}
+    document = connection.send("GET", "/provsap", read, params=query)
+
+    taken = {_download.folded(result) for result in results}
+    place, number = _download.below(folder, f"{job}.prov.json"), 1
+    while _download.folded(place) in taken:
+        number += 1
+        place = folder / f"{job}.prov-{number}.json"
+
+    with _claim(place):
+        if place.is_file() and place.stat().st_size == len(document) and place.read_bytes() == document:
+            return
+        if not replace and os.path.lexists(place):
+            raise FileExistsError(
+                printable(f"{place} exists with other content; use replace=True or another directory")
+            )
+        folder.mkdir(parents=True, exist_ok=True)
+        part = _download.part_path(place, hashlib.sha256(document).hexdigest())
+        part.write_bytes(document)
+        _access.copy(place, part)
+        part.replace(place)
 
 
 def _plan(connection: Connection, wanted: Wanted) -> tuple[Path, list[_File]]:
