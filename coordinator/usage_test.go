@@ -106,8 +106,9 @@ func TestWhoSeesWhichUse(t *testing.T) {
 		} {
 			w.WantWords(w.change(http.StatusBadRequest, "GET /usage/sums?"+query, ""), message)
 		}
-		const csv = "site,jobs,attempts,core_hours,gpu_hours,cpu_hours,used_share,energy_kwh,co2e_kg,core_hours_without_energy\n" +
-			"lyon,2,2,10,0,5,0.5,unknown,unknown,10\nparis,4,4,53,0,26.5,0.5,0.795,0.159,0\n"
+		const csv = "site,jobs,attempts,core_hours,gpu_hours,cpu_hours,used_share,energy_kwh,co2e_kg,core_hours_without_energy," +
+			"failures,users,attempts_without_outcome\n" +
+			"lyon,2,2,10,0,5,0.5,unknown,unknown,10,0,2,0\nparis,4,4,53,0,26.5,0.5,0.795,0.159,0,0,4,0\n"
 		if got := w.change(http.StatusOK, "GET /usage/csv?by=site", ""); got != csv {
 			t.Errorf("got\n%swant\n%s", got, csv)
 		}

@@ -91,6 +91,9 @@ type Account struct {
 	DefinitionBytes     int64 // the part of UsedBytes for files of definitions
 	CoreSeconds         int64 // of the last weeks; see state.Usage
 	PackageBytes        int64 // the part of UsedBytes for packages
+
+	MaxRunSeconds int64 // 0: no limit
+	Month         state.MonthlyHours
 }
 
 // Account returns the account of a user; an empty name is anonymous. Users can read their own one; with a
@@ -112,10 +115,15 @@ func (s *Service) Account(ctx context.Context, p auth.Principal, name string) (*
 		a.User = &state.User{Name: name}
 	}
 	a.MaxJobs, a.MaxBytes = s.cfg.Accounts.Limits(name)
+	a.MaxRunSeconds = s.cfg.Accounts.MaxRunSeconds(name, nil)
 	err := s.cfg.State.View(func(v *state.View) error {
 		used, err := v.Usage(name)
 		a.UsedJobs, a.UsedBytes, a.DefinitionBytes = used.GetJobs(), used.GetBytes(), used.GetDefinitionBytes()
 		a.PackageBytes = used.GetPackageBytes()
+		if err != nil {
+			return err
+		}
+		a.Month, err = v.MonthlyHours(s.cfg.Accounts, name, state.MonthOf(s.cfg.WallClock()))
 		if err != nil {
 			return err
 		}

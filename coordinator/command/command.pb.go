@@ -9045,10 +9045,12 @@ type SaveUser struct {
 	FullName      *string                `protobuf:"bytes,3,opt,name=full_name,json=fullName,proto3,oneof" json:"full_name,omitempty"`
 	Email         *string                `protobuf:"bytes,4,opt,name=email,proto3,oneof" json:"email,omitempty"`
 	Disabled      *bool                  `protobuf:"varint,5,opt,name=disabled,proto3,oneof" json:"disabled,omitempty"`
-	Roles         *Names                 `protobuf:"bytes,6,opt,name=roles,proto3" json:"roles,omitempty"`                              // operator, auditor, site-admin:<site>, author:<definition>
-	Groups        *Names                 `protobuf:"bytes,7,opt,name=groups,proto3" json:"groups,omitempty"`                            // that exist
-	MaxJobs       *int64                 `protobuf:"varint,8,opt,name=max_jobs,json=maxJobs,proto3,oneof" json:"max_jobs,omitempty"`    // that wait or run; 0 and -1 as in the record User
-	MaxBytes      *int64                 `protobuf:"varint,9,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"` // of inputs and results; as max_jobs
+	Roles         *Names                 `protobuf:"bytes,6,opt,name=roles,proto3" json:"roles,omitempty"`                                                  // operator, auditor, site-admin:<site>, author:<definition>
+	Groups        *Names                 `protobuf:"bytes,7,opt,name=groups,proto3" json:"groups,omitempty"`                                                // that exist
+	MaxJobs       *int64                 `protobuf:"varint,8,opt,name=max_jobs,json=maxJobs,proto3,oneof" json:"max_jobs,omitempty"`                        // that wait or run; 0 and -1 as in the record User
+	MaxBytes      *int64                 `protobuf:"varint,9,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`                     // of inputs and results; as max_jobs
+	MaxRunSeconds *int64                 `protobuf:"varint,1211,opt,name=max_run_seconds,json=maxRunSeconds,proto3,oneof" json:"max_run_seconds,omitempty"` // the longest run limit of a job; as max_jobs
+	MaxCoreMs     *int64                 `protobuf:"varint,1212,opt,name=max_core_ms,json=maxCoreMs,proto3,oneof" json:"max_core_ms,omitempty"`             // in a month; as max_jobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9142,6 +9144,20 @@ func (x *SaveUser) GetMaxJobs() int64 {
 func (x *SaveUser) GetMaxBytes() int64 {
 	if x != nil && x.MaxBytes != nil {
 		return *x.MaxBytes
+	}
+	return 0
+}
+
+func (x *SaveUser) GetMaxRunSeconds() int64 {
+	if x != nil && x.MaxRunSeconds != nil {
+		return *x.MaxRunSeconds
+	}
+	return 0
+}
+
+func (x *SaveUser) GetMaxCoreMs() int64 {
+	if x != nil && x.MaxCoreMs != nil {
+		return *x.MaxCoreMs
 	}
 	return 0
 }
@@ -9257,7 +9273,10 @@ type SaveGroup struct {
 	Title         *string                `protobuf:"bytes,3,opt,name=title,proto3,oneof" json:"title,omitempty"`
 	MaxJobs       *int64                 `protobuf:"varint,4,opt,name=max_jobs,json=maxJobs,proto3,oneof" json:"max_jobs,omitempty"` // of each member, as in SaveUser
 	MaxBytes      *int64                 `protobuf:"varint,5,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`
-	Share         *int32                 `protobuf:"varint,6,opt,name=share,proto3,oneof" json:"share,omitempty"` // 1 to 1,000
+	Share         *int32                 `protobuf:"varint,6,opt,name=share,proto3,oneof" json:"share,omitempty"`                                         // 1 to 1,000
+	PublicResults *bool                  `protobuf:"varint,1210,opt,name=public_results,json=publicResults,proto3,oneof" json:"public_results,omitempty"` // never true for the group anonymous
+	MaxRunSeconds *int64                 `protobuf:"varint,1211,opt,name=max_run_seconds,json=maxRunSeconds,proto3,oneof" json:"max_run_seconds,omitempty"`
+	MaxCoreMs     *int64                 `protobuf:"varint,1212,opt,name=max_core_ms,json=maxCoreMs,proto3,oneof" json:"max_core_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9330,6 +9349,27 @@ func (x *SaveGroup) GetMaxBytes() int64 {
 func (x *SaveGroup) GetShare() int32 {
 	if x != nil && x.Share != nil {
 		return *x.Share
+	}
+	return 0
+}
+
+func (x *SaveGroup) GetPublicResults() bool {
+	if x != nil && x.PublicResults != nil {
+		return *x.PublicResults
+	}
+	return false
+}
+
+func (x *SaveGroup) GetMaxRunSeconds() int64 {
+	if x != nil && x.MaxRunSeconds != nil {
+		return *x.MaxRunSeconds
+	}
+	return 0
+}
+
+func (x *SaveGroup) GetMaxCoreMs() int64 {
+	if x != nil && x.MaxCoreMs != nil {
+		return *x.MaxCoreMs
 	}
 	return 0
 }
@@ -13812,7 +13852,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bMarkSeen\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1d\n" +
 	"\x05Names\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\xfa\x02\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xfe\x03\n" +
 	"\bSaveUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12 \n" +
@@ -13822,14 +13862,18 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05roles\x18\x06 \x01(\v2\x19.consort.command.v1.NamesR\x05roles\x121\n" +
 	"\x06groups\x18\a \x01(\v2\x19.consort.command.v1.NamesR\x06groups\x12\x1e\n" +
 	"\bmax_jobs\x18\b \x01(\x03H\x03R\amaxJobs\x88\x01\x01\x12 \n" +
-	"\tmax_bytes\x18\t \x01(\x03H\x04R\bmaxBytes\x88\x01\x01B\f\n" +
+	"\tmax_bytes\x18\t \x01(\x03H\x04R\bmaxBytes\x88\x01\x01\x122\n" +
+	"\x0fmax_run_seconds\x18\xbb\t \x01(\x03B\x04\x80\xb5\x18\x0fH\x05R\rmaxRunSeconds\x88\x01\x01\x12*\n" +
+	"\vmax_core_ms\x18\xbc\t \x01(\x03B\x04\x80\xb5\x18\x0fH\x06R\tmaxCoreMs\x88\x01\x01B\f\n" +
 	"\n" +
 	"_full_nameB\b\n" +
 	"\x06_emailB\v\n" +
 	"\t_disabledB\v\n" +
 	"\t_max_jobsB\f\n" +
 	"\n" +
-	"_max_bytes\"\xfa\x01\n" +
+	"_max_bytesB\x12\n" +
+	"\x10_max_run_secondsB\x0e\n" +
+	"\f_max_core_ms\"\xfa\x01\n" +
 	"\rConnectOpenID\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
@@ -13839,19 +13883,25 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x03add\x18\x06 \x01(\bB\x04\x80\xb5\x18\vR\x03add\x121\n" +
 	"\x11invitation_sha256\x18\a \x01(\fB\x04\x80\xb5\x18\vR\x10invitationSha256\x12%\n" +
 	"\vonly_issuer\x18\b \x01(\tB\x04\x80\xb5\x18\vR\n" +
-	"onlyIssuer\"\xde\x01\n" +
+	"onlyIssuer\"\xa8\x03\n" +
 	"\tSaveGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12\x19\n" +
 	"\x05title\x18\x03 \x01(\tH\x00R\x05title\x88\x01\x01\x12\x1e\n" +
 	"\bmax_jobs\x18\x04 \x01(\x03H\x01R\amaxJobs\x88\x01\x01\x12 \n" +
 	"\tmax_bytes\x18\x05 \x01(\x03H\x02R\bmaxBytes\x88\x01\x01\x12\x19\n" +
-	"\x05share\x18\x06 \x01(\x05H\x03R\x05share\x88\x01\x01B\b\n" +
+	"\x05share\x18\x06 \x01(\x05H\x03R\x05share\x88\x01\x01\x121\n" +
+	"\x0epublic_results\x18\xba\t \x01(\bB\x04\x80\xb5\x18\x0fH\x04R\rpublicResults\x88\x01\x01\x122\n" +
+	"\x0fmax_run_seconds\x18\xbb\t \x01(\x03B\x04\x80\xb5\x18\x0fH\x05R\rmaxRunSeconds\x88\x01\x01\x12*\n" +
+	"\vmax_core_ms\x18\xbc\t \x01(\x03B\x04\x80\xb5\x18\x0fH\x06R\tmaxCoreMs\x88\x01\x01B\b\n" +
 	"\x06_titleB\v\n" +
 	"\t_max_jobsB\f\n" +
 	"\n" +
 	"_max_bytesB\b\n" +
-	"\x06_share\"\xae\x02\n" +
+	"\x06_shareB\x11\n" +
+	"\x0f_public_resultsB\x12\n" +
+	"\x10_max_run_secondsB\x0e\n" +
+	"\f_max_core_ms\"\xae\x02\n" +
 	"\bAddToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +

@@ -35,6 +35,9 @@ func (s *Service) Run(ctx context.Context, p auth.Principal, list, id string) er
 		if err := checkComplete(j); err != nil {
 			return err
 		}
+		if err := s.checkMonthlyHours(j.Owner); err != nil {
+			return err
+		}
 		if err := s.checkSlurmOptions(ctx, s.cfg.Guard.ActingFor(j.Owner), j.Job, j.Spec); err != nil {
 			return err
 		}
@@ -182,7 +185,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err != nil {
 		return nil, err
 	}
-	r.For = id
+	r.For, r.changed = id, j
 	checked, err := s.check(ctx, p, j.Definition, r, false)
 	if err != nil {
 		return nil, err

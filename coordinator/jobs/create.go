@@ -60,7 +60,10 @@ type Request struct {
 	AllowsRetracted bool `json:"-"`
 	// AllowsRetractedInProject limits that consent to the files of a script's project.
 	AllowsRetractedInProject bool `json:"-"`
+	// LowersRunLimit accepts a longer run limit than the owner's account allows. The job then gets the allowed one.
+	LowersRunLimit bool `json:"-"`
 
+	changed *Job // the job that the request changes, or nil
 	isTrial bool // it is only checked, and may stand for the rows of a sweep
 }
 
@@ -144,6 +147,9 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	if r.Reuse && !body.ReuseLater {
 		made, err = s.reuse(ctx, p, r.Key, hash, body)
 	}
+	if made == nil && err == nil && r.Run {
+		err = s.checkMonthlyHours(body.Owner)
+	}
 	if made == nil && err == nil {
 		err = s.admit(p, r, body)
 	}
@@ -174,7 +180,7 @@ func (s *Service) admit(p auth.Principal, r CreateRequest, body *command.CreateJ
 	if err != nil || published.Closed != "" {
 		return err
 	}
-	planned := Plan(p, published, r.Request)
+	planned := s.Plan(p, published, r.Request)
 	planned.Spec.Inputs = body.Inputs // links to this server are no URLs any more
 	return r.Admit(planned)
 }
@@ -345,18 +351,14 @@ func (s *Service) check(
 	inputs, found := d.CheckInputs(references, requireAll)
 	problems = append(problems, found...)
 	needs, found := d.Resources(r.Parameters)
-	problems = slices.Concat(problems, deadLinks, found, r.Unreadable, s.checkSettings(p, r.Values))
+	tooLong, aboutRunLimit := s.checkRunLimit(p.Owner(), d, r)
+	problems = slices.Concat(problems, deadLinks, found, r.Unreadable, s.checkSettings(p, r.Values), tooLong)
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
 	out := &checked{resources: resources(d, needs), folders: folderLists{}, doubts: d.Doubts(values), isScript: d.Script != nil}
 	out.doubts = append(out.doubts, d.LostDigits(r.Parameters)...)
-	if greatest := d.Duration.Max; orZero(r.RunLimit) > seconds(greatest) { // UWS lets a service lower it
-		out.doubts = append(out.doubts, definition.Problem{
-			Name: setting.RunLimitField, Why: "the job gets a time limit of " + greatest.Text() +
-				", the maximum that the code allows",
-		})
-	}
+	out.doubts = append(out.doubts, aboutRunLimit...)
 	if orZero(r.MoreMemory) && !d.RaisesMemory(r.MoreMemory) {
 		out.doubts = append(out.doubts, definition.Problem{
 			Name: setting.MoreMemoryField, Why: "has no effect on a job that runs in place or has its own Slurm " +

@@ -42,7 +42,7 @@ func (j *Job) CodedNotes() siteapi.Notes {
 	}
 	ofTests := siteapi.JoinNotes(j.Attempt.TestNotes(), nil)
 	ofValues := siteapi.JoinNotes(j.Results.GetValueNotes(), nil)
-	notes = slices.Concat(notes, ofTests, ofSite, ofValues)
+	notes = slices.Concat(notes, ofTests, ofSite, ofValues, j.loweredNotes())
 
 	if change := j.Spec.MemoryChange(j.GetRaisedMemory()); change != "" {
 		notes = append(notes, siteapi.Note{Text: change})

@@ -13,7 +13,16 @@ import (
 
 // Plan returns the job that a request of p would make, as far as sites look at it. The job has no id and no files. Where
 // the request has a wrong value, the job has the default; Check reports it. The caller has applied ResolveLinks.
-func Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
+func (s *Service) Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
+	j := PlanWithoutQuotas(p, published, r)
+	if greatest := s.AccountRunLimit(j.Owner, j.Definition, j.Spec.SiteChoice.GetWanted()); greatest > 0 {
+		j.RunLimitSeconds = min(j.RunLimitSeconds, greatest)
+	}
+	return j
+}
+
+// PlanWithoutQuotas is Service.Plan for a principal that has no quotas, such as the owner of tests.
+func PlanWithoutQuotas(p auth.Principal, published *definitions.Published, r Request) *Job {
 	d := published.Definition
 	asked, _ := d.Resources(r.Parameters)
 	j := &Job{

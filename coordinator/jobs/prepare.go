@@ -29,7 +29,7 @@ func (s *Service) Prepare(ctx context.Context, p auth.Principal, r CreateRequest
 func (s *Service) PrepareFailed(
 	p auth.Principal, published *definitions.Published, r Request, message string,
 ) *command.CreateJob {
-	d, planned := published.Definition, Plan(p, published, r)
+	d, planned := published.Definition, s.Plan(p, published, r)
 	body := &command.CreateJob{
 		Id: ids.NewJob(s.cfg.WallClock()), Owner: p.Owner(), Definition: d.Name, Version: d.Version,
 		Digest: published.Record.Digest, Label: orZero(r.Label), Resources: planned.Spec.Resources,

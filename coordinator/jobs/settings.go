@@ -100,7 +100,7 @@ func (j *Job) KnownRunLimit() int64 {
 func (j *Job) showSettings(view *userapi.Job) {
 	view.Label, view.RunLimitSeconds, view.Notify, view.Priority = j.Label, j.KnownRunLimit(), j.Notify, j.Priority
 	view.Sites, view.AvoidSites = j.Spec.SiteChoice.GetWanted(), j.Spec.SiteChoice.GetAvoided()
-	view.MoreMemory = j.Spec.MoreMemory
+	view.MoreMemory, view.AskedRunLimitSeconds = j.Spec.MoreMemory, j.AskedRunLimitSeconds
 	view.After = AfterTexts(j.Spec.After)
 	if j.DestructionUs != 0 {
 		view.Destruction = time.UnixMicro(j.DestructionUs).UTC()

@@ -79,6 +79,9 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	case err != nil:
 		return err.Error()
 	}
+	if why := s.explainHours(j.Owner, needs.Wanted); why != "" {
+		return why
+	}
 	online := s.currentSurvey()
 	if why := s.explainStays(online, j.Id, needs); why != "" {
 		return why + s.explainPin(j)

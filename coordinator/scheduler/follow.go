@@ -21,8 +21,9 @@ type Changes struct {
 	mu        sync.Mutex
 	following bool
 	jobs      map[string]struct{}
-	others    bool // sites, definitions or accounts
-	stays     bool // results that have stayed at their sites
+	owners    map[string]struct{} // of the jobs
+	others    bool                // sites, definitions or accounts
+	stays     bool                // results that have stayed at their sites
 }
 
 // Add adds events of the state.
@@ -38,6 +39,7 @@ func (c *Changes) Add(events []state.Event) {
 			c.others, c.stays = true, c.stays || e.Kind == state.StayEvent
 		case !e.IsNewDraft():
 			c.jobs[e.Job] = struct{}{}
+			c.owners[e.Owner] = struct{}{}
 		}
 	}
 }
@@ -46,6 +48,7 @@ func (c *Changes) follow(following bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.following, c.jobs, c.others = following, map[string]struct{}{}, true
+	c.owners = map[string]struct{}{}
 }
 
 func (c *Changes) addJobs(ids ...string) {
@@ -65,6 +68,15 @@ func (c *Changes) take() (jobs map[string]struct{}, others, stays bool) {
 	jobs, others, stays = c.jobs, c.others, c.stays
 	c.jobs, c.others, c.stays = map[string]struct{}{}, false, false
 	return jobs, others, stays
+}
+
+// takeOwners returns the owners whose jobs have changed.
+func (c *Changes) takeOwners() map[string]struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	owners := c.owners
+	c.owners = map[string]struct{}{}
+	return owners
 }
 
 // load reads all jobs that wait or run, and what the owners have used.
@@ -132,6 +144,9 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 	now, j := s.cfg.Now(), s.cfg.State.Active(id)
 	delete(s.staying.all, id)
 	delete(s.refused.all, id)
+	if j != nil {
+		s.changedOwners[j.Owner] = struct{}{}
+	}
 	if j != nil && j.AttemptOpen {
 		s.queue.Remove(id)
 		return false, s.updateRun(v, j)

@@ -93,6 +93,7 @@ func (s *Scheduler) applyChanges(
 	waiting = s.update(jobs)
 	everything, wait = s.review(others)
 	moved, staysWait := s.reviewStays(stays)
+	everything = s.reviewHours() || everything
 	s.wantStays(ctx, grants)
 	return append(waiting, moved...), everything, sooner(wait, staysWait)
 }

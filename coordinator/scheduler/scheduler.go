@@ -97,6 +97,8 @@ type Scheduler struct {
 	stopped map[string]bool // owners whose jobs were left out of the queue; false: only some of them
 	rights  uint64          // version of the accounts at the last reviewOwners
 
+	changedOwners map[string]struct{} // whose free core hours must be read again
+
 	credentials map[string][]*command.Credential // of the owners of queued jobs with URLs, as the queue knows them
 
 	// The others are used by Run alone.
@@ -124,6 +126,7 @@ func (s *Scheduler) reset() {
 	s.blocked, s.sites, s.granted = map[shape.Code]error{}, map[string]*knownSite{}, map[string]struct{}{}
 	s.definitions = map[shape.Code]*definition.Definition{}
 	s.stopped, s.credentials = map[string]bool{}, map[string][]*command.Credential{}
+	s.changedOwners = map[string]struct{}{}
 	s.staying = stayingJobs{all: map[string]struct{}{}, undecided: map[string]stayingJob{}}
 	s.refused = refusedJobs{all: map[string]struct{}{}}
 }

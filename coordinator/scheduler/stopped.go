@@ -57,6 +57,9 @@ func (s *Scheduler) isStopped(owner string) bool {
 func (s *Scheduler) reviewOwners() bool {
 	accounts, before := s.cfg.State.Accounts(), s.stopped
 	s.rights, s.stopped = accounts.RightsVersion(), accounts.DisabledUsers()
+	for owner := range s.queue.Owners() { // a limit may have changed, or the month
+		s.changedOwners[owner] = struct{}{}
+	}
 	for _, owner := range accounts.OwnersOverBudget(s.month()) {
 		if !accounts.HasSites(owner) {
 			s.stopped[owner] = true

@@ -71,6 +71,12 @@ func (t *tx) saveUser(c *command.SaveUser) *command.Result {
 	if c.MaxBytes != nil {
 		u.MaxBytes = *c.MaxBytes
 	}
+	if c.MaxRunSeconds != nil {
+		u.MaxRunSeconds = *c.MaxRunSeconds
+	}
+	if c.MaxCoreMs != nil {
+		u.MaxCoreMs = *c.MaxCoreMs
+	}
 	if wasOperator && !isOperator(u) && !t.hasOtherOperator(u.Name) {
 		return refuse(command.Result_REFUSED, "%s is the only operator; make somebody else an operator first", u.Name)
 	}
@@ -129,12 +135,17 @@ func (t *tx) checkUser(c *command.SaveUser) *command.Result {
 type limited interface {
 	GetMaxJobs() int64
 	GetMaxBytes() int64
+	GetMaxRunSeconds() int64
+	GetMaxCoreMs() int64
 }
 
 func checkLimits(c limited) *command.Result {
-	if c.GetMaxJobs() < NoLimit || c.GetMaxBytes() < NoLimit {
+	if min(c.GetMaxJobs(), c.GetMaxBytes(), c.GetMaxRunSeconds(), c.GetMaxCoreMs()) < NoLimit {
 		return refuse(command.Result_INVALID, "a limit must be %d (no limit), 0 (use the limit of the user's "+
 			"groups), or a positive number", NoLimit)
+	}
+	if c.GetMaxRunSeconds() > longestRunLimit {
+		return refuse(command.Result_INVALID, "the time limit of a job can be at most 366 days")
 	}
 	return nil
 }
@@ -160,6 +171,10 @@ func (t *tx) saveGroup(c *command.SaveGroup) *command.Result {
 	if c.Share != nil && (*c.Share < 1 || *c.Share > MaxShare) {
 		return refuse(command.Result_INVALID, "the share of a group must be 1 to %d", MaxShare)
 	}
+	if c.GetPublicResults() && c.Name == GroupAnonymous {
+		return refuse(command.Result_INVALID, "the group %s cannot have public results, because its jobs have no "+
+			"owner who could decide that", c.Name)
+	}
 
 	if !exists && c.Name != GroupUsers && c.Name != GroupAnonymous {
 		g.SharedMonth = int32(t.lastUseOf(c.Name))
@@ -175,6 +190,15 @@ func (t *tx) saveGroup(c *command.SaveGroup) *command.Result {
 	}
 	if c.Share != nil {
 		g.Share = *c.Share
+	}
+	if c.MaxRunSeconds != nil {
+		g.MaxRunSeconds = *c.MaxRunSeconds
+	}
+	if c.MaxCoreMs != nil {
+		g.MaxCoreMs = *c.MaxCoreMs
+	}
+	if c.PublicResults != nil {
+		g.PublicResults = *c.PublicResults
 	}
 	return t.saveAccount(keyGroup(g.Name), g)
 }

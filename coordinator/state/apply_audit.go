@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -166,8 +167,12 @@ func (t *tx) auditAccount(k key, record proto.Message) {
 var (
 	ignoredFields = []protoreflect.Name{"name", "id", "user", "kind", "created_us", "revoked_us", "sha256", "configured"}
 	publicFields  = []protoreflect.Name{"roles", "groups", "users", "disabled", "max_jobs", "max_bytes", "share", "scope",
-		"expires_us", "codes", "application", "imported", "alerts"}
+		"expires_us", "codes", "application", "imported", "alerts",
+		"public_results", "max_run_seconds", "max_core_ms"}
 )
+
+// fieldWords makes words of the name of a field.
+var fieldWords = strings.NewReplacer("_hash", "", "_us", "", "_run_seconds", " duration", "_core_ms", " core hours", "_", " ")
 
 // describeChanges lists the fields that differ, for example "roles: operator; email changed".
 func describeChanges(before, after protoreflect.Message) string {
@@ -178,7 +183,7 @@ func describeChanges(before, after protoreflect.Message) string {
 		if slices.Contains(ignoredFields, f.Name()) || after.Get(f).Equal(before.Get(f)) {
 			continue
 		}
-		name := strings.NewReplacer("_hash", "", "_us", "", "_", " ").Replace(string(f.Name()))
+		name := fieldWords.Replace(string(f.Name()))
 		switch {
 		case slices.Contains(publicFields, f.Name()):
 			changes = append(changes, name+": "+fieldText(f, after.Get(f)))
@@ -199,8 +204,12 @@ func fieldText(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 			names[i] = v.List().Get(i).String()
 		}
 		return strings.Join(names, ", ")
-	case (f.Name() == "max_jobs" || f.Name() == "max_bytes") && v.Int() == NoLimit:
+	case strings.HasPrefix(string(f.Name()), "max_") && v.Int() == NoLimit:
 		return "no limit"
+	case f.Name() == "max_run_seconds":
+		return durationText(v.Int())
+	case f.Name() == "max_core_ms":
+		return strconv.FormatFloat(float64(v.Int())/MsPerHour, 'f', -1, 64)
 	case f.Name() == "max_bytes":
 		return config.Size(v.Int()).Decimal()
 	case f.Name() == "expires_us":

@@ -65,7 +65,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 	if old := t.job(c.Replaces); c.AbortReplaced && old != nil && !isFinal(old) {
 		t.abort(old, "job "+j.Id+" takes its place, because its inputs are made again", false)
 	}
-	j.RunLimitSeconds = clampRunLimit(c.RunLimitSeconds, j)
+	t.setRunLimit(j, c.SiteChoice, c.RunLimitSeconds)
 	if c.DestructionUs == 0 && c.RetentionSeconds > 0 {
 		j.RetentionSeconds = c.RetentionSeconds
 		j.DestructionUs = clampDestruction(addSeconds(t.now, c.RetentionSeconds), j)
@@ -311,7 +311,8 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	if c.RunLimitSeconds != nil && levelOf(t.batch.meta) >= command.LevelSecondRelease {
 		newest := new(Attempt)
 		t.get(keyAttempt(j.Id, j.Epoch), newest)
-		if problem := runLimitProblem(j, newest, *c.RunLimitSeconds); problem != "" {
+		allowed := t.allowedRunLimit(j, t.spec(j.Id).SiteChoice, *c.RunLimitSeconds)
+		if problem := runLimitProblem(j, newest, allowed); problem != "" {
 			return refuseJob(j, command.Result_ILLEGAL_PHASE, "%s", problem)
 		}
 	}
@@ -334,7 +335,7 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 		after.Label, after.LabelWords = *c.Label, labelWords(*c.Label)
 	}
 	if c.RunLimitSeconds != nil {
-		after.RunLimitSeconds = clampRunLimit(*c.RunLimitSeconds, after)
+		t.setRunLimit(after, t.spec(j.Id).SiteChoice, *c.RunLimitSeconds)
 	}
 	if c.DestructionUs != nil {
 		chooseDestruction(after, *c.DestructionUs)
@@ -444,6 +445,7 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 	before, after := j, proto.CloneOf(j)
 	adopt(after)
 	unmarkGuestDraft(after)
+	t.lowerRunLimit(after, t.spec(j.Id).SiteChoice)
 	t.queueJob(after)
 	after.Reason, after.Failure, after.FailedAttempts, after.NotBeforeUs = "", nil, 0, 0
 	after.FruitlessParts = 0

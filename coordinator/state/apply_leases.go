@@ -89,6 +89,7 @@ func (t *tx) openAttempt(j *Job, l *command.Lease, c *command.GrantLeases, s *Si
 	a := &Attempt{Job: j.Id, Epoch: l.Epoch, Site: c.Site, WorkFolderId: c.WorkFolderId, State: AttemptLeased,
 		QueuedUs: j.QueuedUs, LeasedUs: t.now, Energy: c.Energy, TestOutcome: s.testWarning(j), RaisedMemory: j.RaisedMemory}
 	beginPart(j, a)
+	t.reserveCoreTime(after)
 
 	const keys = 200 // bytes
 	if t.size+proto.Size(after)+proto.Size(a)+keys > maxBytes {

@@ -73,7 +73,7 @@ func (t *tx) updateUsage(before, after *Job) {
 	if isListed(before) && !isListed(after) && before.InputBytes > 0 {
 		t.countInputs(before, t.spec(before.Id).Inputs, nil)
 	}
-	change := Usage{Bytes: ownBytes(after) - ownBytes(before)}
+	change := Usage{Bytes: ownBytes(after) - ownBytes(before), ReservedCoreMs: reservedMs(after) - reservedMs(before)}
 	if isActive(after) {
 		change.Jobs++
 	}
@@ -92,7 +92,7 @@ func (t *tx) updateUsage(before, after *Job) {
 	if isExpiringDraft(before) {
 		change.Drafts--
 	}
-	if change.Jobs == 0 && change.Bytes == 0 && change.Waiting == 0 && change.Drafts == 0 {
+	if change.Jobs == 0 && change.Bytes == 0 && change.Waiting == 0 && change.Drafts == 0 && change.ReservedCoreMs == 0 {
 		return
 	}
 	owner := after.Owner
@@ -103,12 +103,13 @@ func (t *tx) updateUsage(before, after *Job) {
 	u.Jobs, u.Bytes = max(0, u.Jobs+change.Jobs), max(0, u.Bytes+change.Bytes)
 	u.Waiting = max(0, u.Waiting+change.Waiting)
 	u.Drafts = max(0, u.Drafts+change.Drafts)
+	u.ReservedCoreMs = max(0, u.ReservedCoreMs+change.ReservedCoreMs)
 	t.saveUsage(owner, u)
 }
 
 func (t *tx) saveUsage(owner string, u *Usage) {
 	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.PackageBytes == 0 && u.Drafts == 0 &&
-		u.computingAt(t.now) == (Computing{}) {
+		u.ReservedCoreMs == 0 && u.computingAt(t.now) == (Computing{}) {
 		t.delete(keyUsage(owner))
 		return
 	}
@@ -166,36 +167,53 @@ func (u *Usage) OverLimitText(bytes, limit int64) string {
 		what, config.Size(bytes).Decimal(), config.Size(limit).Decimal(), advice)
 }
 
-// limitsOf returns the limits of an owner: its own ones, else the greatest ones of its groups. 0 is no limit.
+// limitsOf returns the limits of an owner for jobs and bytes. 0 is no limit.
 func (t *tx) limitsOf(owner string) (jobs, bytes int64) {
+	l := t.allLimitsOf(owner)
+	return l.jobs, l.bytes
+}
+
+func (t *tx) allLimitsOf(owner string) ownerLimits {
 	u := new(User)
 	if owner != "" {
 		t.get(keyUser(owner), u)
 	}
-	return greatestLimits(owner, u, func(name string) *Group {
-		g := new(Group)
-		t.get(keyGroup(name), g)
-		return g
-	})
+	return greatestLimits(owner, u, t.groupOrNil)
 }
 
-func greatestLimits(owner string, u *User, group func(name string) *Group) (jobs, bytes int64) {
+// ownerLimits are the limits that are in effect. 0 is no limit.
+type ownerLimits struct{ jobs, bytes, runSeconds, coreMs int64 }
+
+// greatestLimits returns the limits of an owner: its own ones, else the greatest ones of its groups.
+func greatestLimits(owner string, u *User, group func(name string) *Group) ownerLimits {
 	if owner == siteapi.TestOwner {
-		return 0, 0
+		return ownerLimits{}
 	}
-	groups := []string{GroupAnonymous}
+	names := []string{GroupAnonymous}
 	if owner != "" {
-		groups = u.AllGroups()
+		names = u.AllGroups()
 	}
-	for _, name := range groups {
-		g := group(name)
-		jobs, bytes = greaterLimit(jobs, g.GetMaxJobs()), greaterLimit(bytes, g.GetMaxBytes())
+	var groups []*Group
+	for _, name := range names {
+		groups = append(groups, group(name))
 	}
+	var fallback *Group
 	if u.GetApplication() != "" { // or a new application would have no limits, while all other users have some
-		jobs, bytes = cmp.Or(jobs, group(GroupUsers).GetMaxJobs()), cmp.Or(bytes, group(GroupUsers).GetMaxBytes())
+		fallback = group(GroupUsers)
 	}
-	jobs, bytes = cmp.Or(u.GetMaxJobs(), jobs), cmp.Or(u.GetMaxBytes(), bytes)
-	return max(0, jobs), max(0, bytes)
+
+	inEffect := func(limitOf func(limited) int64) int64 {
+		var ofGroups int64
+		for _, g := range groups {
+			ofGroups = greaterLimit(ofGroups, limitOf(g))
+		}
+		own, usual := limitOf(u), limitOf(fallback)
+		return max(0, cmp.Or(own, ofGroups, usual))
+	}
+	return ownerLimits{
+		jobs: inEffect(limited.GetMaxJobs), bytes: inEffect(limited.GetMaxBytes),
+		runSeconds: inEffect(limited.GetMaxRunSeconds), coreMs: inEffect(limited.GetMaxCoreMs),
+	}
 }
 
 func greaterLimit(a, b int64) int64 {
@@ -207,6 +225,11 @@ func greaterLimit(a, b int64) int64 {
 
 // Limits returns the limits of an owner of jobs. 0 is no limit.
 func (a *Accounts) Limits(owner string) (jobs, bytes int64) {
+	l := a.allLimitsOf(owner)
+	return l.jobs, l.bytes
+}
+
+func (a *Accounts) allLimitsOf(owner string) ownerLimits {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	return greatestLimits(owner, a.users[owner], func(name string) *Group { return a.groups[name] })

@@ -73,7 +73,12 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 		j.Checkpoint, a.Checkpoint, j.FruitlessParts, j.FailedAttempts = saved, saved, 0, 0
 	}
 
+	ofAllParts := t.limitOfAllParts(j, a)
 	switch {
+	case ofAllParts > 0:
+		t.endJob(j, uws.Aborted, fmt.Sprintf("%s of %s that its owner's account has for all parts together: part %d "+
+			"could not end in time", siteapi.RunLimitPrefix, durationText(ofAllParts), a.Part+1))
+		j.OverRunLimit = true
 	case j.RunLimitSeconds > 0 && j.StoppedPartsMs/1000 >= j.RunLimitSeconds && !j.continuesScript():
 		limit := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
 		t.endJob(j, uws.Aborted, siteapi.RunLimitPrefix+" of "+limit.Text())

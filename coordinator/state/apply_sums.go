@@ -36,6 +36,9 @@ func (t *tx) countUse(j *Job, a *Attempt) {
 	}
 	c.EndedUs, c.WallMs = runOf(j, a, cmp.Or(a.ClosedUs, t.now))
 	c.CpuMs = min(whole(a.Facts.GetUsage().GetCpuSeconds()*1000), c.Cores*maxWallMs)
+	if levelOf(t.batch.meta) >= command.LevelNextRelease {
+		c.Failed = new(a.Epoch == j.Epoch && isFinal(j) && hasFailed(j))
+	}
 
 	names := Names{cmp.Or(j.Owner, AnonymousUser), c.Group, j.Definition, a.Site}
 	for month, u := range a.useByMonth() {
@@ -102,7 +105,7 @@ func (t *tx) addSum(names Names, month Month, u *Sum) {
 	for _, table := range sumTables {
 		k, y := table.key(month.year(), names), table.newYear(month.year(), names)
 		t.get(k, y)
-		if y.add(month, u); len(y.Months) == 0 {
+		if y.add(month, u); len(y.Months)+len(y.Outcomes) == 0 {
 			t.delete(k)
 		} else {
 			t.put(k, y)

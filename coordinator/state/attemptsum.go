@@ -18,6 +18,8 @@ const (
 	SumUnknownMs         // the part of SumCoreMs whose energy is unknown
 	SumMillijoules
 	SumMicrograms // of CO2e
+	SumFailures   // jobs that have failed in an attempt that ran
+	SumOutcomes   // the part of SumAttempts for which SumFailures was counted; all from level 15
 	sumNumbers
 )
 
@@ -46,6 +48,12 @@ func (a *Attempt) Sum() (u Sum) {
 	u[SumAttempts], u[SumCoreMs], u[SumGPUMs], u[SumCPUMs] = 1, c.Cores*c.WallMs, c.Gpus*c.WallMs, c.CpuMs
 	if c.First {
 		u[SumJobs] = 1
+	}
+	if c.Failed != nil {
+		u[SumOutcomes] = 1
+	}
+	if c.GetFailed() {
+		u[SumFailures] = 1
 	}
 	if c.CpuMs > 0 {
 		u[SumMeasuredMs] = u[SumCoreMs]
@@ -86,7 +94,7 @@ func (a *Attempt) useByMonth() iter.Seq2[Month, Sum] {
 		for ; (month + 1).Start().UnixMicro() < c.EndedUs; month++ {
 			untilUs := (month + 1).Start().UnixMicro()
 			var part Sum
-			for i := SumCoreMs; i < sumNumbers; i++ {
+			for i := SumCoreMs; i < SumFailures; i++ {
 				part[i] = whole(float64(rest[i]) * float64(untilUs-fromUs) / float64(c.EndedUs-fromUs))
 				rest[i] -= part[i]
 			}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"testing"
 
 	"consort/coordinator/command"
@@ -81,4 +82,30 @@ func TestCheckpointHasOnlyCheckedParts(t *testing.T) {
 		Checkpoint: &command.Checkpoint{Epoch: epoch, Sha256: sha("own"), Size: 3, Files: 1},
 		Manifest:   &command.Manifest{Parts: 1, Hash: command.ManifestHash([][]byte{command.PartHash(own)})},
 	}})
+}
+
+// Each part of a script has the whole run limit, so the limit of its owner must end the parts.
+func TestPartsOfAScriptShareTheLimitOfTheOwner(t *testing.T) {
+	w := newTestStore(t).setUp()
+	w.ok(&command.FeatureLevel{Level: command.LevelNextRelease})
+	w.ok(&command.SaveGroup{Name: GroupUsers, MaxRunSeconds: new(int64(25))})
+	c := createJob(1)
+	c.RunLimitSeconds = 10
+	w.ok(c)
+
+	for part, want := range []string{"QUEUED", "ABORTED"} {
+		epoch, sum := w.lease(1), sha(fmt.Sprint(part))
+		w.ok(&command.ReportAttempt{Job: c.Id, Epoch: epoch, Site: "obs", State: AttemptRunning})
+		files := []*command.File{{Output: ".checkpoint", Path: "state", Sha256: sum, Size: 1}}
+		manifest := &command.Manifest{Parts: 1, Hash: command.ManifestHash([][]byte{command.PartHash(files)})}
+		saved := &command.Checkpoint{Epoch: epoch, Sha256: sum, Size: 1, Files: 1, Site: "obs", Results: manifest}
+		w.ok(&command.StageManifest{Job: c.Id, Epoch: epoch, Site: "obs", Files: files})
+		w.ok(&command.FailAttempt{
+			Job: c.Id, Epoch: epoch, Site: "obs", Stop: &command.Stop{Checkpoint: saved, Manifest: manifest},
+			Facts: &command.Facts{Usage: &command.Usage{WallSeconds: 10}},
+		})
+		if j := w.head(c.Id); j.Phase != want {
+			t.Fatalf("after part %d of 10 s, with 25 s for the owner: the job is %s (%s), want %s", part+1, j.Phase, j.Reason, want)
+		}
+	}
 }

@@ -446,33 +446,35 @@ func (x *RaftConfiguration) GetConfiguration() []byte {
 
 // Job is the main record of a job. It is small, because every change of the job rewrites it.
 type Job struct {
-	state               protoimpl.MessageState `protogen:"open.v1"`
-	Id                  string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Owner               string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	Definition          string                 `protobuf:"bytes,3,opt,name=definition,proto3" json:"definition,omitempty"`
-	DefinitionVersion   string                 `protobuf:"bytes,4,opt,name=definition_version,json=definitionVersion,proto3" json:"definition_version,omitempty"`
-	Digest              string                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
-	Phase               string                 `protobuf:"bytes,6,opt,name=phase,proto3" json:"phase,omitempty"`
-	Version             uint64                 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`                            // grows with each change of the job
-	Epoch               uint64                 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // 0 before the first lease
-	AttemptOpen         bool                   `protobuf:"varint,9,opt,name=attempt_open,json=attemptOpen,proto3" json:"attempt_open,omitempty"` // attempt `epoch` has not ended (leased … uploading, or cancelling)
-	CreatedUs           int64                  `protobuf:"varint,10,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
-	QueuedUs            int64                  `protobuf:"varint,11,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`
-	StartedUs           int64                  `protobuf:"varint,12,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"` // of the first attempt that ran
-	EndedUs             int64                  `protobuf:"varint,13,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
-	RunLimitSeconds     int64                  `protobuf:"varint,14,opt,name=run_limit_seconds,json=runLimitSeconds,proto3" json:"run_limit_seconds,omitempty"`
-	DestructionUs       int64                  `protobuf:"varint,15,opt,name=destruction_us,json=destructionUs,proto3" json:"destruction_us,omitempty"`
-	Label               string                 `protobuf:"bytes,16,opt,name=label,proto3" json:"label,omitempty"`
-	Reason              string                 `protobuf:"bytes,17,opt,name=reason,proto3" json:"reason,omitempty"` // why it waits or why it ended; shown in jobInfo
-	Failure             *Failure               `protobuf:"bytes,18,opt,name=failure,proto3" json:"failure,omitempty"`
-	ResultsEpoch        uint64                 `protobuf:"varint,19,opt,name=results_epoch,json=resultsEpoch,proto3" json:"results_epoch,omitempty"` // the attempt whose results are visible
-	Site                string                 `protobuf:"bytes,20,opt,name=site,proto3" json:"site,omitempty"`                                      // of the current attempt
-	NotBeforeUs         int64                  `protobuf:"varint,21,opt,name=not_before_us,json=notBeforeUs,proto3" json:"not_before_us,omitempty"`  // a retry waits until then
-	Deleted             bool                   `protobuf:"varint,22,opt,name=deleted,proto3" json:"deleted,omitempty"`                               // hidden from users; a purge is queued or done
-	MaxRunLimitSeconds  int64                  `protobuf:"varint,23,opt,name=max_run_limit_seconds,json=maxRunLimitSeconds,proto3" json:"max_run_limit_seconds,omitempty"`
-	MaxRetentionSeconds int64                  `protobuf:"varint,24,opt,name=max_retention_seconds,json=maxRetentionSeconds,proto3" json:"max_retention_seconds,omitempty"`
-	FailedAttempts      int32                  `protobuf:"varint,25,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"` // that count against retry.max
-	PurgedEpoch         uint64                 `protobuf:"varint,28,opt,name=purged_epoch,json=purgedEpoch,proto3" json:"purged_epoch,omitempty"`          // the staged manifests up to this attempt are removed,
+	state                protoimpl.MessageState `protogen:"open.v1"`
+	Id                   string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner                string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Definition           string                 `protobuf:"bytes,3,opt,name=definition,proto3" json:"definition,omitempty"`
+	DefinitionVersion    string                 `protobuf:"bytes,4,opt,name=definition_version,json=definitionVersion,proto3" json:"definition_version,omitempty"`
+	Digest               string                 `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
+	Phase                string                 `protobuf:"bytes,6,opt,name=phase,proto3" json:"phase,omitempty"`
+	Version              uint64                 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`                            // grows with each change of the job
+	Epoch                uint64                 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"`                                // 0 before the first lease
+	AttemptOpen          bool                   `protobuf:"varint,9,opt,name=attempt_open,json=attemptOpen,proto3" json:"attempt_open,omitempty"` // attempt `epoch` has not ended (leased … uploading, or cancelling)
+	CreatedUs            int64                  `protobuf:"varint,10,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
+	QueuedUs             int64                  `protobuf:"varint,11,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`
+	StartedUs            int64                  `protobuf:"varint,12,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"` // of the first attempt that ran
+	EndedUs              int64                  `protobuf:"varint,13,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
+	RunLimitSeconds      int64                  `protobuf:"varint,14,opt,name=run_limit_seconds,json=runLimitSeconds,proto3" json:"run_limit_seconds,omitempty"`
+	DestructionUs        int64                  `protobuf:"varint,15,opt,name=destruction_us,json=destructionUs,proto3" json:"destruction_us,omitempty"`
+	Label                string                 `protobuf:"bytes,16,opt,name=label,proto3" json:"label,omitempty"`
+	Reason               string                 `protobuf:"bytes,17,opt,name=reason,proto3" json:"reason,omitempty"` // why it waits or why it ended; shown in jobInfo
+	Failure              *Failure               `protobuf:"bytes,18,opt,name=failure,proto3" json:"failure,omitempty"`
+	ResultsEpoch         uint64                 `protobuf:"varint,19,opt,name=results_epoch,json=resultsEpoch,proto3" json:"results_epoch,omitempty"` // the attempt whose results are visible
+	Site                 string                 `protobuf:"bytes,20,opt,name=site,proto3" json:"site,omitempty"`                                      // of the current attempt
+	NotBeforeUs          int64                  `protobuf:"varint,21,opt,name=not_before_us,json=notBeforeUs,proto3" json:"not_before_us,omitempty"`  // a retry waits until then
+	Deleted              bool                   `protobuf:"varint,22,opt,name=deleted,proto3" json:"deleted,omitempty"`                               // hidden from users; a purge is queued or done
+	MaxRunLimitSeconds   int64                  `protobuf:"varint,23,opt,name=max_run_limit_seconds,json=maxRunLimitSeconds,proto3" json:"max_run_limit_seconds,omitempty"`
+	AskedRunLimitSeconds int64                  `protobuf:"varint,1210,opt,name=asked_run_limit_seconds,json=askedRunLimitSeconds,proto3" json:"asked_run_limit_seconds,omitempty"` // before the limit of its owner lowered it; 0: it did not; from level 15
+	ReservedCoreMs       int64                  `protobuf:"varint,1211,opt,name=reserved_core_ms,json=reservedCoreMs,proto3" json:"reserved_core_ms,omitempty"`                     // of its owner's monthly core hours, while its attempt is open; from level 15
+	MaxRetentionSeconds  int64                  `protobuf:"varint,24,opt,name=max_retention_seconds,json=maxRetentionSeconds,proto3" json:"max_retention_seconds,omitempty"`
+	FailedAttempts       int32                  `protobuf:"varint,25,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"` // that count against retry.max
+	PurgedEpoch          uint64                 `protobuf:"varint,28,opt,name=purged_epoch,json=purgedEpoch,proto3" json:"purged_epoch,omitempty"`          // the staged manifests up to this attempt are removed,
 	// except those of results_epoch and checkpoint
 	HasSecrets bool   `protobuf:"varint,29,opt,name=has_secrets,json=hasSecrets,proto3" json:"has_secrets,omitempty"` // the job has references to files of secret parameters, until it ends
 	Request    []byte `protobuf:"bytes,30,opt,name=request,proto3" json:"request,omitempty"`                          // RequestDigest, set when the job completes; empty if the results cannot be reused
@@ -715,6 +717,20 @@ func (x *Job) GetDeleted() bool {
 func (x *Job) GetMaxRunLimitSeconds() int64 {
 	if x != nil {
 		return x.MaxRunLimitSeconds
+	}
+	return 0
+}
+
+func (x *Job) GetAskedRunLimitSeconds() int64 {
+	if x != nil {
+		return x.AskedRunLimitSeconds
+	}
+	return 0
+}
+
+func (x *Job) GetReservedCoreMs() int64 {
+	if x != nil {
+		return x.ReservedCoreMs
 	}
 	return 0
 }
@@ -1986,6 +2002,7 @@ type CountedUse struct {
 	Gpus          int64                  `protobuf:"varint,5,opt,name=gpus,proto3" json:"gpus,omitempty"`
 	CpuMs         int64                  `protobuf:"varint,6,opt,name=cpu_ms,json=cpuMs,proto3" json:"cpu_ms,omitempty"` // 0: not measured
 	First         bool                   `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`              // no earlier attempt of the job ran
+	Failed        *bool                  `protobuf:"varint,1210,opt,name=failed,proto3,oneof" json:"failed,omitempty"`   // the job has failed with this attempt; absent below level 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2069,6 +2086,13 @@ func (x *CountedUse) GetFirst() bool {
 	return false
 }
 
+func (x *CountedUse) GetFailed() bool {
+	if x != nil && x.Failed != nil {
+		return *x.Failed
+	}
+	return false
+}
+
 // YearOfUse has the sums of one year for some names; see sums.go. Names that its table does not have are empty.
 type YearOfUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2077,7 +2101,8 @@ type YearOfUse struct {
 	Code          string                 `protobuf:"bytes,3,opt,name=code,proto3" json:"code,omitempty"`
 	Site          string                 `protobuf:"bytes,4,opt,name=site,proto3" json:"site,omitempty"`
 	Year          int32                  `protobuf:"varint,5,opt,name=year,proto3" json:"year,omitempty"`
-	Months        []int64                `protobuf:"varint,6,rep,packed,name=months,proto3" json:"months,omitempty"` // for each month with use: its number from 0 to 11, then the numbers of a Sum
+	Months        []int64                `protobuf:"varint,6,rep,packed,name=months,proto3" json:"months,omitempty"`        // for each month with use: its number from 0 to 11, then the numbers of a Sum
+	Outcomes      []int64                `protobuf:"varint,1210,rep,packed,name=outcomes,proto3" json:"outcomes,omitempty"` // likewise, with the numbers of a Sum from SumFailures on; from level 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2150,6 +2175,13 @@ func (x *YearOfUse) GetYear() int32 {
 func (x *YearOfUse) GetMonths() []int64 {
 	if x != nil {
 		return x.Months
+	}
+	return nil
+}
+
+func (x *YearOfUse) GetOutcomes() []int64 {
+	if x != nil {
+		return x.Outcomes
 	}
 	return nil
 }
@@ -4100,6 +4132,8 @@ type User struct {
 	CreatedUs        int64                  `protobuf:"varint,7,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	MaxJobs          int64                  `protobuf:"varint,8,opt,name=max_jobs,json=maxJobs,proto3" json:"max_jobs,omitempty"`                               // that wait or run; 0: the limit of its groups; -1: no limit
 	MaxBytes         int64                  `protobuf:"varint,11,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`                           // of inputs and results; as max_jobs
+	MaxRunSeconds    int64                  `protobuf:"varint,1211,opt,name=max_run_seconds,json=maxRunSeconds,proto3" json:"max_run_seconds,omitempty"`        // the longest run limit of a job; as max_jobs; from level 15
+	MaxCoreMs        int64                  `protobuf:"varint,1212,opt,name=max_core_ms,json=maxCoreMs,proto3" json:"max_core_ms,omitempty"`                    // in a month; as max_jobs; from level 15
 	PasswordHash     string                 `protobuf:"bytes,9,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`                 // argon2id in PHC format; empty: no login by password
 	OidcSubject      string                 `protobuf:"bytes,10,opt,name=oidc_subject,json=oidcSubject,proto3" json:"oidc_subject,omitempty"`                   // issuer, a space, and the user's id there; empty: no login by OpenID Connect
 	MoreOidcSubjects []string               `protobuf:"bytes,150,rep,name=more_oidc_subjects,json=moreOidcSubjects,proto3" json:"more_oidc_subjects,omitempty"` // at further providers, one for each; only with oidc_subject
@@ -4206,6 +4240,20 @@ func (x *User) GetMaxJobs() int64 {
 func (x *User) GetMaxBytes() int64 {
 	if x != nil {
 		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *User) GetMaxRunSeconds() int64 {
+	if x != nil {
+		return x.MaxRunSeconds
+	}
+	return 0
+}
+
+func (x *User) GetMaxCoreMs() int64 {
+	if x != nil {
+		return x.MaxCoreMs
 	}
 	return 0
 }
@@ -4365,6 +4413,9 @@ type Group struct {
 	Application      bool                   `protobuf:"varint,200,opt,name=application,proto3" json:"application,omitempty"`                                   // it belongs to the application with its name
 	ApplicationUsers int32                  `protobuf:"varint,201,opt,name=application_users,json=applicationUsers,proto3" json:"application_users,omitempty"` // how many users that application has
 	Budgets          []*Budget              `protobuf:"bytes,240,rep,name=budgets,proto3" json:"budgets,omitempty"`                                            // from level 11
+	PublicResults    bool                   `protobuf:"varint,1210,opt,name=public_results,json=publicResults,proto3" json:"public_results,omitempty"`         // its members may make their results public; from level 15
+	MaxRunSeconds    int64                  `protobuf:"varint,1211,opt,name=max_run_seconds,json=maxRunSeconds,proto3" json:"max_run_seconds,omitempty"`       // as in User, for each member; from level 15
+	MaxCoreMs        int64                  `protobuf:"varint,1212,opt,name=max_core_ms,json=maxCoreMs,proto3" json:"max_core_ms,omitempty"`                   // likewise
 	SharedMonth      int32                  `protobuf:"varint,670,opt,name=shared_month,json=sharedMonth,proto3" json:"shared_month,omitempty"`                // the last Month with use of a deleted group of this name; from level 12
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -4461,6 +4512,27 @@ func (x *Group) GetBudgets() []*Budget {
 		return x.Budgets
 	}
 	return nil
+}
+
+func (x *Group) GetPublicResults() bool {
+	if x != nil {
+		return x.PublicResults
+	}
+	return false
+}
+
+func (x *Group) GetMaxRunSeconds() int64 {
+	if x != nil {
+		return x.MaxRunSeconds
+	}
+	return 0
+}
+
+func (x *Group) GetMaxCoreMs() int64 {
+	if x != nil {
+		return x.MaxCoreMs
+	}
+	return 0
 }
 
 func (x *Group) GetSharedMonth() int32 {
@@ -4768,16 +4840,17 @@ func (x *Access) GetOperatorSites() []string {
 // Usage is what the jobs of an owner use now, and have used.
 type Usage struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Jobs            int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`                                              // that wait or run
-	Waiting         int64                  `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"`                                      // jobs that wait for other jobs; they are not in jobs
-	Bytes           int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                                            // of inputs, results and definitions
-	DefinitionBytes int64                  `protobuf:"varint,5,opt,name=definition_bytes,json=definitionBytes,proto3" json:"definition_bytes,omitempty"` // the part of bytes for files of definitions
-	CoreSeconds     int64                  `protobuf:"varint,3,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`             // cores times run time, halved at the end of each week
-	GpuSeconds      int64                  `protobuf:"varint,620,opt,name=gpu_seconds,json=gpuSeconds,proto3" json:"gpu_seconds,omitempty"`              // the same for GPUs; from level 12
-	Uploads         int64                  `protobuf:"varint,320,opt,name=uploads,proto3" json:"uploads,omitempty"`                                      // records of Upload
-	Week            int64                  `protobuf:"varint,4,opt,name=week,proto3" json:"week,omitempty"`                                              // in which core_seconds was changed last; see weekOf
-	PackageBytes    int64                  `protobuf:"varint,680,opt,name=package_bytes,json=packageBytes,proto3" json:"package_bytes,omitempty"`        // the part of bytes for packages; from level 12
-	Drafts          int64                  `protobuf:"varint,1160,opt,name=drafts,proto3" json:"drafts,omitempty"`                                       // of guests, that expire; from level 15
+	Jobs            int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`                                                // that wait or run
+	Waiting         int64                  `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"`                                        // jobs that wait for other jobs; they are not in jobs
+	Bytes           int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                                              // of inputs, results and definitions
+	DefinitionBytes int64                  `protobuf:"varint,5,opt,name=definition_bytes,json=definitionBytes,proto3" json:"definition_bytes,omitempty"`   // the part of bytes for files of definitions
+	CoreSeconds     int64                  `protobuf:"varint,3,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`               // cores times run time, halved at the end of each week
+	GpuSeconds      int64                  `protobuf:"varint,620,opt,name=gpu_seconds,json=gpuSeconds,proto3" json:"gpu_seconds,omitempty"`                // the same for GPUs; from level 12
+	Uploads         int64                  `protobuf:"varint,320,opt,name=uploads,proto3" json:"uploads,omitempty"`                                        // records of Upload
+	Week            int64                  `protobuf:"varint,4,opt,name=week,proto3" json:"week,omitempty"`                                                // in which core_seconds was changed last; see weekOf
+	PackageBytes    int64                  `protobuf:"varint,680,opt,name=package_bytes,json=packageBytes,proto3" json:"package_bytes,omitempty"`          // the part of bytes for packages; from level 12
+	Drafts          int64                  `protobuf:"varint,1160,opt,name=drafts,proto3" json:"drafts,omitempty"`                                         // of guests, that expire; from level 15
+	ReservedCoreMs  int64                  `protobuf:"varint,1210,opt,name=reserved_core_ms,json=reservedCoreMs,proto3" json:"reserved_core_ms,omitempty"` // by the jobs with an open attempt; from level 15
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4878,6 +4951,13 @@ func (x *Usage) GetPackageBytes() int64 {
 func (x *Usage) GetDrafts() int64 {
 	if x != nil {
 		return x.Drafts
+	}
+	return 0
+}
+
+func (x *Usage) GetReservedCoreMs() int64 {
+	if x != nil {
+		return x.ReservedCoreMs
 	}
 	return 0
 }
@@ -5943,7 +6023,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xe3\x13\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xc6\x14\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5972,7 +6052,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04site\x18\x14 \x01(\tR\x04site\x12\"\n" +
 	"\rnot_before_us\x18\x15 \x01(\x03R\vnotBeforeUs\x12\x18\n" +
 	"\adeleted\x18\x16 \x01(\bR\adeleted\x121\n" +
-	"\x15max_run_limit_seconds\x18\x17 \x01(\x03R\x12maxRunLimitSeconds\x122\n" +
+	"\x15max_run_limit_seconds\x18\x17 \x01(\x03R\x12maxRunLimitSeconds\x126\n" +
+	"\x17asked_run_limit_seconds\x18\xba\t \x01(\x03R\x14askedRunLimitSeconds\x12)\n" +
+	"\x10reserved_core_ms\x18\xbb\t \x01(\x03R\x0ereservedCoreMs\x122\n" +
 	"\x15max_retention_seconds\x18\x18 \x01(\x03R\x13maxRetentionSeconds\x12'\n" +
 	"\x0ffailed_attempts\x18\x19 \x01(\x05R\x0efailedAttempts\x12!\n" +
 	"\fpurged_epoch\x18\x1c \x01(\x04R\vpurgedEpoch\x12\x1f\n" +
@@ -6130,7 +6212,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vextra_bytes\x18\xbc\x05 \x01(\x03R\n" +
 	"extraBytes\x12\x15\n" +
 	"\x05moved\x18\xc8\x06 \x01(\bR\x05movedJ\x04\b\n" +
-	"\x10\v\"\xad\x01\n" +
+	"\x10\v\"\xd6\x01\n" +
 	"\n" +
 	"CountedUse\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x19\n" +
@@ -6139,14 +6221,17 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05cores\x18\x04 \x01(\x03R\x05cores\x12\x12\n" +
 	"\x04gpus\x18\x05 \x01(\x03R\x04gpus\x12\x15\n" +
 	"\x06cpu_ms\x18\x06 \x01(\x03R\x05cpuMs\x12\x14\n" +
-	"\x05first\x18\a \x01(\bR\x05first\"\x89\x01\n" +
+	"\x05first\x18\a \x01(\bR\x05first\x12\x1c\n" +
+	"\x06failed\x18\xba\t \x01(\bH\x00R\x06failed\x88\x01\x01B\t\n" +
+	"\a_failed\"\xa6\x01\n" +
 	"\tYearOfUse\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\tR\x04code\x12\x12\n" +
 	"\x04site\x18\x04 \x01(\tR\x04site\x12\x12\n" +
 	"\x04year\x18\x05 \x01(\x05R\x04year\x12\x16\n" +
-	"\x06months\x18\x06 \x03(\x03R\x06months\")\n" +
+	"\x06months\x18\x06 \x03(\x03R\x06months\x12\x1b\n" +
+	"\boutcomes\x18\xba\t \x03(\x03R\boutcomes\")\n" +
 	"\fUncountedUse\x12\x19\n" +
 	"\bnext_key\x18\x01 \x01(\fR\anextKey\"|\n" +
 	"\x06Budget\x12\x12\n" +
@@ -6340,7 +6425,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xfa\x05\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xc4\x06\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -6351,7 +6436,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"created_us\x18\a \x01(\x03R\tcreatedUs\x12\x19\n" +
 	"\bmax_jobs\x18\b \x01(\x03R\amaxJobs\x12\x1b\n" +
-	"\tmax_bytes\x18\v \x01(\x03R\bmaxBytes\x12#\n" +
+	"\tmax_bytes\x18\v \x01(\x03R\bmaxBytes\x12'\n" +
+	"\x0fmax_run_seconds\x18\xbb\t \x01(\x03R\rmaxRunSeconds\x12\x1f\n" +
+	"\vmax_core_ms\x18\xbc\t \x01(\x03R\tmaxCoreMs\x12#\n" +
 	"\rpassword_hash\x18\t \x01(\tR\fpasswordHash\x12!\n" +
 	"\foidc_subject\x18\n" +
 	" \x01(\tR\voidcSubject\x12-\n" +
@@ -6374,7 +6461,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xc8\x02\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xba\x03\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x19\n" +
@@ -6385,7 +6472,10 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05share\x18\x06 \x01(\x05R\x05share\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\bR\vapplication\x12,\n" +
 	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\x123\n" +
-	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\x12\"\n" +
+	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\x12&\n" +
+	"\x0epublic_results\x18\xba\t \x01(\bR\rpublicResults\x12'\n" +
+	"\x0fmax_run_seconds\x18\xbb\t \x01(\x03R\rmaxRunSeconds\x12\x1f\n" +
+	"\vmax_core_ms\x18\xbc\t \x01(\x03R\tmaxCoreMs\x12\"\n" +
 	"\fshared_month\x18\x9e\x05 \x01(\x05R\vsharedMonth\"\xf6\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -6419,7 +6509,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05sites\x18\x05 \x03(\tR\x05sites\x12 \n" +
 	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
 	"byOperator\x12&\n" +
-	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\xaa\x02\n" +
+	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\xd5\x02\n" +
 	"\x05Usage\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
 	"\awaiting\x18\x96\x01 \x01(\x03R\awaiting\x12\x14\n" +
@@ -6431,7 +6521,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\auploads\x18\xc0\x02 \x01(\x03R\auploads\x12\x12\n" +
 	"\x04week\x18\x04 \x01(\x03R\x04week\x12$\n" +
 	"\rpackage_bytes\x18\xa8\x05 \x01(\x03R\fpackageBytes\x12\x17\n" +
-	"\x06drafts\x18\x88\t \x01(\x03R\x06drafts\"\xd3\x01\n" +
+	"\x06drafts\x18\x88\t \x01(\x03R\x06drafts\x12)\n" +
+	"\x10reserved_core_ms\x18\xba\t \x01(\x03R\x0ereservedCoreMs\"\xd3\x01\n" +
 	"\n" +
 	"AuditEntry\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x16\n" +
@@ -6724,6 +6815,7 @@ func file_coordinator_state_record_proto_init() {
 		return
 	}
 	file_coordinator_state_record_proto_msgTypes[11].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[15].OneofWrappers = []any{}
 	file_coordinator_state_record_proto_msgTypes[21].OneofWrappers = []any{}
 	file_coordinator_state_record_proto_msgTypes[51].OneofWrappers = []any{}
 	type x struct{}

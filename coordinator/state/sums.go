@@ -89,31 +89,55 @@ func (table sumTable) newYear(year int32, all Names) *YearOfUse {
 	return &YearOfUse{User: n[OfUser], Group: n[OfGroup], Code: n[OfCode], Site: n[OfSite], Year: year}
 }
 
-// monthSize is the length of a month in YearOfUse.Months.
-const monthSize = 1 + sumNumbers
+// The lengths of a month in YearOfUse.Months and in YearOfUse.Outcomes.
+const (
+	monthSize   = 1 + SumFailures
+	outcomeSize = 1 + sumNumbers - SumFailures
+)
 
-// add adds use to a month. A month without use is removed.
+// add adds use to a month.
 func (y *YearOfUse) add(month Month, u *Sum) {
-	i, number := 0, int64(month%12)
-	for i < len(y.Months) && y.Months[i] < number {
-		i += monthSize
-	}
-	if i == len(y.Months) || y.Months[i] != number {
-		y.Months = slices.Insert(y.Months, i, make([]int64, monthSize)...)
-		y.Months[i] = number
-	}
-	sum := (*Sum)(y.Months[i+1:])
-	if sum.Add(u); *sum == (Sum{}) {
-		y.Months = slices.Delete(y.Months, i, i+monthSize)
-	}
+	y.Months = addToMonth(y.Months, month, u[:SumFailures])
+	y.Outcomes = addToMonth(y.Outcomes, month, u[SumFailures:])
 }
 
-// between returns the months with use from one month on, and before another one.
+// addToMonth adds numbers to a month of a list of YearOfUse. A month in which all are 0 is removed.
+func addToMonth(list []int64, month Month, numbers []int64) []int64 {
+	i, size, number := 0, 1+len(numbers), int64(month%12)
+	for i < len(list) && list[i] < number {
+		i += size
+	}
+	if i == len(list) || list[i] != number {
+		list = slices.Insert(list, i, make([]int64, size)...)
+		list[i] = number
+	}
+
+	isEmpty := true
+	for k, n := range numbers {
+		list[i+1+k] += n
+		isEmpty = isEmpty && list[i+1+k] == 0
+	}
+	if isEmpty {
+		return slices.Delete(list, i, i+size)
+	}
+	return list
+}
+
+// between returns the months with use from one month on, and before another one. A Sum is valid until the next one.
 func (y *YearOfUse) between(after, before Month) iter.Seq2[Month, *Sum] {
+	var sum Sum
 	return func(yield func(Month, *Sum) bool) {
+		outcomes := y.Outcomes // only months with attempts have some
 		for i := 0; i+monthSize <= len(y.Months); i += monthSize {
+			sum = Sum{}
+			copy(sum[:SumFailures], y.Months[i+1:])
+			if len(outcomes) >= outcomeSize && outcomes[0] == y.Months[i] {
+				copy(sum[SumFailures:], outcomes[1:])
+				outcomes = outcomes[outcomeSize:]
+			}
+
 			month := Month(y.Year*12) + Month(y.Months[i])
-			if month >= after && month < before && !yield(month, (*Sum)(y.Months[i+1:])) {
+			if month >= after && month < before && !yield(month, &sum) {
 				return
 			}
 		}
@@ -148,7 +172,7 @@ func (v *View) Sums(q SumQuery, visit func(Names, iter.Seq2[Month, *Sum])) error
 	year, last := EndOfTime.year(), min(q.Before-1, MonthOf(time.UnixMicro(v.meta.LastTimeUs))).year()
 	y := new(YearOfUse)
 	read := func(item *badger.Item) error {
-		*y = YearOfUse{Months: y.Months[:0]} // the largest part is allocated once
+		*y = YearOfUse{Months: y.Months[:0], Outcomes: y.Outcomes[:0]} // the largest parts are allocated once
 		merge := proto.UnmarshalOptions{Merge: true}
 		if err := item.Value(func(data []byte) error { return merge.Unmarshal(data, y) }); err != nil {
 			return corruptRecord(item.Key(), err)

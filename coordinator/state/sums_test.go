@@ -274,3 +274,22 @@ func TestBudgets(t *testing.T) {
 		t.Error("the budget has outlived its group")
 	}
 }
+
+func TestFailuresAreCountedFromTheirLevel(t *testing.T) {
+	w := newSumStore(t, command.LevelFifthRelease)
+	w.startWide(1)
+	w.endAfter(1, 1, "user")
+	w.ok(&command.FeatureLevel{Level: command.LevelNextRelease})
+
+	w.time = (january + 1).Start().UnixMicro()
+	w.startWide(2)
+	w.endAfter(2, 1, "node")
+	w.startAttempt(2)
+	w.endAfter(2, 1, "")
+	w.startWide(3)
+	w.endAfter(3, 1, "user")
+
+	february := measured(2, 3, 3)
+	february[SumFailures], february[SumOutcomes] = 1, 3
+	diff(t, map[Month]Sum{january: measured(1, 1, 1), january + 1: february}, w.sums())
+}

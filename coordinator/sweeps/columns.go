@@ -140,6 +140,9 @@ func (s *Sheet) runLimitColumn() Column {
 	return Column{
 		Name: RunLimitColumn, Kind: Changed, Type: returned.Whole, Unit: "s", Description: "Run limit",
 		Cell: func(row int) string {
+			if lowered := s.Row(row).loweredLimit; lowered > 0 {
+				return strconv.FormatInt(lowered, 10)
+			}
 			const field = setting.RunLimitField
 			return slices.Concat(s.plan.Rows[row].Settings[field], s.plan.Settings[field], usual)[0]
 		},

@@ -56,7 +56,8 @@ type Row struct {
 	Results     []*command.Output // only if it has completed
 	Expired     bool              // the files of its job are deleted
 
-	lacksPrivate bool // its reader does not get all results
+	lacksPrivate bool  // its reader does not get all results
+	loweredLimit int64 // the run limit of its job in seconds, if the owner's account has lowered it
 
 	definition *definition.Definition // of its job
 	node       string                 // on which it has failed
@@ -194,6 +195,9 @@ func (r *Row) readJob(v *state.View, codes *definitions.Service) error {
 	r.Site, r.StartedUs, r.EndedUs, r.Expired = j.Site, j.StartedUs, j.EndedUs, j.Phase == string(uws.Archived)
 	if r.Phase != uws.Completed {
 		r.Reason, r.Class = cmp.Or(j.Failure.GetMessage(), j.Reason), j.Failure.GetClass()
+	}
+	if j.AskedRunLimitSeconds > 0 {
+		r.loweredLimit = j.RunLimitSeconds
 	}
 	if j.OverRunLimit {
 		r.Class = string(definition.ClassRunLimit)

@@ -107,6 +107,7 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 	}
 	maps.Copy(request.Parameters, st.secrets)
 	request.Notify, request.Late = nil, true
+	request.LowersRunLimit = true // the owner's limit may have fallen since the sweep was checked
 	if request.Label == nil {
 		request.Label = new(label(record.Name, r.Name))
 	}

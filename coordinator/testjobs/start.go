@@ -194,7 +194,7 @@ func (t *Tester) start(ctx context.Context, site *shape.Site, published *definit
 }
 
 func refusalOf(site *shape.Site, published *definitions.Published, r jobs.Request) *shape.Reason {
-	return jobs.Plan(owner, published, r).Needs().WithCredentials(nil).Refusal(site)
+	return jobs.PlanWithoutQuotas(owner, published, r).Needs().WithCredentials(nil).Refusal(site)
 }
 
 // WhyUntested returns why a site refuses all tests of a code for a lasting reason, or "".

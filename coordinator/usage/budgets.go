@@ -115,16 +115,28 @@ func (s *Service) findBudgets(v *state.View, wanted func(string, *state.Budget) 
 	return found, nil
 }
 
-// InForce returns the budgets against which new jobs of p count now. They only inform, so errors leave them out.
+// InForce returns the budgets against which new jobs of p count now, and then its monthly core hours. They only
+// inform, so errors leave them out.
 func (s *Service) InForce(p auth.Principal) (found []userapi.Budget) {
-	own, budgets := s.State.Accounts().Budgets(p.Owner())
-	if len(budgets) == 0 || s.Guard.Allow(p, auth.CreateJob, auth.Cluster) != nil ||
+	accounts := s.State.Accounts()
+	own, budgets := accounts.Budgets(p.Owner())
+	if len(budgets) == 0 && accounts.MaxCoreMs(p.Owner()) == 0 {
+		return nil
+	}
+	if s.Guard.Allow(p, auth.CreateJob, auth.Cluster) != nil ||
 		s.Guard.Allow(p, auth.ReadOwnAccount, auth.Cluster) != nil {
 		return nil
 	}
 	month := state.MonthOf(s.Now())
 	_ = s.State.View(func(v *state.View) (err error) {
 		found, err = s.findBudgets(v, func(group string, b *state.Budget) bool { return group == own && b.Covers(month) })
+		if err != nil {
+			return err
+		}
+		h, err := v.MonthlyHours(accounts, p.Owner(), month)
+		if monthly := MonthlyBudget(h); monthly != nil && err == nil {
+			found = append(found, *monthly)
+		}
 		return err
 	})
 	return found

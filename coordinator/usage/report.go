@@ -80,14 +80,14 @@ type Report struct {
 	By    []string
 	Of    string // whose jobs are counted
 	Rows  []*Row // in no order
-	Total state.Sum
+	Total Totals
 	Notes []string
 }
 
 // Row is the use for some names.
 type Row struct {
 	rowKey
-	Use       state.Sum
+	Totals
 	MonthlyMs []int64 // core time in each month of the query
 }
 
@@ -120,9 +120,12 @@ func (s *Service) Report(ctx context.Context, p auth.Principal, q Query) (*Repor
 		r.Of = strings.Join(texts, " and ")
 		for _, row := range sums.rows {
 			r.Rows = append(r.Rows, row)
-			r.Total.Add(&row.Use)
+			r.Total.Add(&row.Totals)
 		}
 		r.Notes, err = CountingNotes(v)
+		if note := s.noteForAuthor(p, &q); note != "" {
+			r.Notes = append(r.Notes, note)
+		}
 		return err
 	})
 	return r, err
@@ -140,6 +143,7 @@ func CountingNotes(v *state.View) ([]string, error) {
 func (s *Service) sumPart(v *state.View, p auth.Principal, sums *summer, this part, earlier []part) error {
 	q := state.SumQuery{Only: this.only, By: slices.Clone(sums.by), After: sums.After, Before: sums.Before}
 	q.After = max(q.After, this.after)
+	q.By = append(q.By, state.OfUser) // to count the users
 	for _, other := range earlier {
 		for d, name := range other.only {
 			if name != "" {
@@ -182,7 +186,8 @@ func (s *summer) add(names state.Names, months iter.Seq2[state.Month, *state.Sum
 			}
 			row = s.row(key)
 		}
-		if row.Use.Add(use); s.Monthly {
+		row.addUse(names[state.OfUser], use)
+		if s.Monthly {
 			row.MonthlyMs[month-s.After] += use[state.SumCoreMs]
 		}
 	}
@@ -215,13 +220,13 @@ func (r *Report) View() *userapi.UsageSums {
 		return order
 	})
 	view := &userapi.UsageSums{
-		By: append([]string{}, r.By...), Of: r.Of, Rows: make([]userapi.UsageRow, len(r.Rows)), Total: View(&r.Total),
+		By: append([]string{}, r.By...), Of: r.Of, Rows: make([]userapi.UsageRow, len(r.Rows)), Total: r.Total.View(),
 		Method: usagetext.Method, Notes: r.Notes,
 	}
 	for i, row := range r.Rows {
 		n := row.Names
 		view.Rows[i] = userapi.UsageRow{
-			User: n[state.OfUser], Group: n[state.OfGroup], Code: n[state.OfCode], Site: n[state.OfSite], Use: View(&row.Use),
+			User: n[state.OfUser], Group: n[state.OfGroup], Code: n[state.OfCode], Site: n[state.OfSite], Use: row.View(),
 		}
 		if row.Month != 0 {
 			view.Rows[i].Month = row.Month.String()

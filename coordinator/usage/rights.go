@@ -16,6 +16,7 @@ type Rights struct {
 	User   string   // the own name in the sums
 	Groups []string // their sums, but not those of each member
 	Sites  []string // all that ran there
+	Codes  []string // of which the user is an author: their sums by month, but by nothing that could name a person
 }
 
 // Rights returns whose use p may see.
@@ -36,6 +37,10 @@ func (s *Service) Rights(p auth.Principal) (Rights, error) {
 			s.Guard.Allow(p, auth.ReadUsage, auth.Site(site)) == nil {
 			r.Sites = append(r.Sites, site)
 		}
+		if code, ok := strings.CutPrefix(role, state.RoleAuthor); ok &&
+			s.Guard.Allow(p, auth.ReadUse, auth.Definition(code)) == nil {
+			r.Codes = append(r.Codes, code)
+		}
 	}
 	return r, nil
 }
@@ -54,6 +59,9 @@ func (s *Service) parts(p auth.Principal, q *Query) (parts []part, err error) {
 	r, err := s.Rights(p)
 	if err != nil || r.All {
 		return []part{{only: q.Only, text: "all jobs"}}, err
+	}
+	if code := q.Only[state.OfCode]; slices.Contains(r.Codes, code) && !q.mayNamePerson() {
+		return []part{{only: q.Only, text: "the jobs of all users of the code " + code}}, nil
 	}
 	add := func(d state.Dimension, name, text string) {
 		if only := q.Only; only[d] == "" || only[d] == name {
@@ -80,6 +88,24 @@ func (s *Service) parts(p auth.Principal, q *Query) (parts []part, err error) {
 		}
 	}
 	return parts, nil
+}
+
+// mayNamePerson reports whether the answer could show who has run jobs. A group can have one member, and a personal site
+// has the name of its owner.
+func (q *Query) mayNamePerson() bool {
+	return q.names(state.OfUser) || q.names(state.OfGroup) || q.names(state.OfSite)
+}
+
+// noteForAuthor explains to the author of a code why a report lacks the jobs of others, or is "".
+func (s *Service) noteForAuthor(p auth.Principal, q *Query) string {
+	r, err := s.Rights(p)
+	if err != nil || r.All || !slices.Contains(r.Codes, q.Only[state.OfCode]) {
+		return ""
+	}
+	if !q.mayNamePerson() || q.Only[state.OfUser] == r.User {
+		return ""
+	}
+	return "An author gets the totals of all users of a code only by month, and not by user, group or site."
 }
 
 func (s *Service) mayRead(p auth.Principal, code string) bool {

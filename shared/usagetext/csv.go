@@ -29,7 +29,7 @@ func WriteCSV(w io.Writer, sums *userapi.UsageSums) error {
 		return strconv.FormatFloat(*x, 'f', -1, 64)
 	}
 	lines := [][]string{slices.Concat(sums.By, []string{"jobs", "attempts", "core_hours", "gpu_hours", "cpu_hours",
-		"used_share", "energy_kwh", "co2e_kg", "core_hours_without_energy"})}
+		"used_share", "energy_kwh", "co2e_kg", "core_hours_without_energy", "failures", "users", "attempts_without_outcome"})}
 	for _, r := range sums.Rows {
 		line := Names(&r, sums.By)
 		for i, name := range line {
@@ -37,9 +37,14 @@ func WriteCSV(w io.Writer, sums *userapi.UsageSums) error {
 				line[i] = "'" + name
 			}
 		}
+		failures := Unknown
+		if r.Failures != nil {
+			failures = strconv.FormatInt(*r.Failures, 10)
+		}
 		lines = append(lines, append(line, strconv.FormatInt(r.Jobs, 10), strconv.FormatInt(r.Attempts, 10),
 			number(&r.CoreHours), number(&r.GPUHours), number(&r.CPUHours), number(r.UsedShare), number(r.EnergyKWh),
-			number(r.CO2eKg), number(&r.CoreHoursWithoutEnergy)))
+			number(r.CO2eKg), number(&r.CoreHoursWithoutEnergy), failures, strconv.FormatInt(r.Users, 10),
+			strconv.FormatInt(r.AttemptsWithoutOutcome, 10)))
 	}
 	return csv.NewWriter(w).WriteAll(lines)
 }

@@ -40,6 +40,17 @@ func Share(u *userapi.Use) string {
 	return fmt.Sprintf("%.0f %%", *u.UsedShare*100)
 }
 
+// Failures returns the number of failed jobs, as format writes it.
+func Failures(u *userapi.Use, format func(int64) string) string {
+	switch {
+	case u.Failures == nil:
+		return Unknown
+	case u.AttemptsWithoutOutcome > 0:
+		return "at least " + format(*u.Failures)
+	}
+	return format(*u.Failures)
+}
+
 // Energy returns the estimated energy, such as "68 MWh".
 func Energy(u *userapi.Use) string { return estimate(u, u.EnergyKWh, "Wh", "kWh", "MWh") }
 

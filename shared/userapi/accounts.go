@@ -13,19 +13,21 @@ import (
 
 // User is a user with roles and groups.
 type User struct {
-	Name     string    `json:"name"`
-	FullName string    `json:"fullName,omitempty"`
-	Email    string    `json:"email,omitempty"`
-	Roles    []string  `json:"roles,omitempty"` // operator, auditor, site-admin:<site>, author:<code>
-	Groups   []string  `json:"groups,omitempty"`
-	Disabled bool      `json:"disabled,omitempty"`
-	MaxJobs  int64     `json:"maxJobs,omitempty"`  // that wait or run; 0: the limit of its groups; -1: no limit
-	MaxBytes int64     `json:"maxBytes,omitempty"` // of inputs and results; as MaxJobs
-	Created  time.Time `json:"created,omitzero"`
-	Removed  time.Time `json:"removed,omitzero"` // lists do not have such users
+	Name               string    `json:"name"`
+	FullName           string    `json:"fullName,omitempty"`
+	Email              string    `json:"email,omitempty"`
+	Roles              []string  `json:"roles,omitempty"` // operator, auditor, site-admin:<site>, author:<code>
+	Groups             []string  `json:"groups,omitempty"`
+	Disabled           bool      `json:"disabled,omitempty"`
+	MaxJobs            int64     `json:"maxJobs,omitempty"`            // that wait or run; 0: the limit of its groups; -1: no limit
+	MaxBytes           int64     `json:"maxBytes,omitempty"`           // of inputs and results; as MaxJobs
+	MaxRunLimitSeconds int64     `json:"maxRunLimitSeconds,omitempty"` // the longest time limit of a job; as MaxJobs
+	MaxCoreHours       float64   `json:"maxCoreHours,omitempty"`       // in a calendar month in UTC; as MaxJobs
+	Created            time.Time `json:"created,omitzero"`
+	Removed            time.Time `json:"removed,omitzero"` // lists do not have such users
 }
 
-// NoLimit is a value of MaxJobs and MaxBytes.
+// NoLimit is a value of MaxJobs, MaxBytes, MaxRunLimitSeconds and MaxCoreHours.
 const NoLimit = -1
 
 // Account is the response to GET /api/v1/account: the caller, or with the parameter user another user. It has the
@@ -40,6 +42,8 @@ type Account struct {
 	PackageBytes    int64 `json:"packageBytes,omitempty"` // likewise, for their packages
 	// CoreSeconds is the number of cores times the run time of all jobs. It is halved at the end of each week.
 	CoreSeconds int64 `json:"coreSeconds"`
+	// Month is what the user has used of MaxCoreHours in this month. Absent: there is no such limit.
+	Month *Budget `json:"month,omitempty"`
 }
 
 // UserList is the response to GET /api/v1/users.
@@ -58,6 +62,9 @@ type SaveUser struct {
 	Groups   *[]string `json:"groups,omitempty"`
 	MaxJobs  *int64    `json:"maxJobs,omitempty"`
 	MaxBytes *int64    `json:"maxBytes,omitempty"`
+
+	MaxRunLimitSeconds *int64   `json:"maxRunLimitSeconds,omitempty"`
+	MaxCoreHours       *float64 `json:"maxCoreHours,omitempty"`
 }
 
 // UserInvitation is the response to POST /api/v1/users/<name>/invitation.
@@ -75,6 +82,10 @@ type Group struct {
 	MaxBytes int64     `json:"maxBytes,omitempty"` // of each member; as MaxJobs
 	Share    int       `json:"share"`              // of the cores of all sites, relative to other groups; 1 to 1000
 	Created  time.Time `json:"created"`
+
+	MaxRunLimitSeconds int64   `json:"maxRunLimitSeconds,omitempty"` // the longest time limit of a job; as MaxJobs
+	MaxCoreHours       float64 `json:"maxCoreHours,omitempty"`       // of each member in a calendar month in UTC; as MaxJobs
+	PublicResults      bool    `json:"publicResults,omitempty"`      // its members may make their results public
 }
 
 // GroupList is the response to GET /api/v1/groups.
@@ -94,6 +105,10 @@ type SaveGroup struct {
 	MaxJobs  *int64  `json:"maxJobs,omitempty"`
 	MaxBytes *int64  `json:"maxBytes,omitempty"`
 	Share    *int32  `json:"share,omitempty"`
+
+	MaxRunLimitSeconds *int64   `json:"maxRunLimitSeconds,omitempty"`
+	MaxCoreHours       *float64 `json:"maxCoreHours,omitempty"`
+	PublicResults      *bool    `json:"publicResults,omitempty"` // cannot be true for the group anonymous
 }
 
 // Token lets its holder act for a user.

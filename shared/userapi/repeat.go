@@ -1,6 +1,7 @@
 package userapi
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -131,7 +132,7 @@ func (r Repeat) addResources(again *Repetition) {
 
 func (r Repeat) addSettings(again *Repetition) {
 	had := r.Job.Settings()
-	if r.Job.RunLimitSeconds == int64(r.Old.Duration.Default.Std().Seconds()) {
+	if cmp.Or(r.Job.AskedRunLimitSeconds, r.Job.RunLimitSeconds) == int64(r.Old.Duration.Default.Std().Seconds()) {
 		had.RunLimit = nil
 	}
 	for _, s := range setting.All {

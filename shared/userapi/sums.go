@@ -43,6 +43,14 @@ type Use struct {
 	EnergyKWh              *float64 `json:"energyKwh,omitempty"`    // estimated; absent: unknown
 	CO2eKg                 *float64 `json:"co2eKg,omitempty"`       // estimated; absent: unknown
 	CoreHoursWithoutEnergy float64  `json:"coreHoursWithoutEnergy"` // that the estimates lack, because factors are missing
+
+	// Failures are the jobs that failed or reached their time limit while their code ran. Absent: unknown, and in a
+	// footprint.
+	Failures *int64 `json:"failures,omitempty"`
+	// AttemptsWithoutOutcome ended before the server counted failures. Failures lacks their jobs.
+	AttemptsWithoutOutcome int64 `json:"attemptsWithoutOutcome,omitempty"`
+	// Users is the number of owners of the jobs. All guests are one user. Absent: none, and in a footprint.
+	Users int64 `json:"users,omitempty"`
 }
 
 // UsageQuery selects sums. Empty fields select all.
@@ -85,9 +93,9 @@ const (
 	BudgetEnded  = "ended"
 )
 
-// Budget is how many core hours a group may use in a period.
+// Budget is how many core hours a group may use in a period, or one user in this month.
 type Budget struct {
-	Group         string    `json:"group"`
+	Group         string    `json:"group"`          // empty for the monthly core hours of a user
 	Site          string    `json:"site,omitempty"` // absent: all sites together
 	After         time.Time `json:"after"`          // the beginning of the period
 	Before        time.Time `json:"before"`         // its end

@@ -54,6 +54,8 @@ type Job struct {
 	MoreMemory *bool `json:"moreMemory,omitempty"`
 	// After has the dependencies of the job, such as afterok:ID. Readers of a shared job do not see them.
 	After []string `json:"after,omitempty"`
+	// AskedRunLimitSeconds is the run limit before the limit of the owner's account lowered it. Absent: it did not.
+	AskedRunLimitSeconds int64 `json:"askedRunLimitSeconds,omitempty"`
 	// MaxParts is set for a script with checkpoints. RunLimitSeconds then applies to each part.
 	MaxParts int `json:"maxParts,omitempty"`
 	// ResultsFrom is the epoch of the attempt whose files are the results, if that is not the newest attempt.
@@ -475,6 +477,9 @@ type Definition struct {
 
 	Versions     []DefinitionVersion `json:"versions"`               // newest first, drafts last
 	NewerVersion string              `json:"newerVersion,omitempty"` // than this one, if there is one
+
+	// AccountRunLimitSeconds is the longest run limit of the caller's account, if the definition allows more.
+	AccountRunLimitSeconds int64 `json:"accountRunLimitSeconds,omitempty"`
 
 	Installations []Installation `json:"installations,omitempty"` // of its packages; only for its authors
 

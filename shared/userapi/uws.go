@@ -21,6 +21,12 @@ import (
 // KeyHeader has a key for each new job. If the server gets the same key again, it returns the existing job.
 const KeyHeader = "Idempotency-Key"
 
+// With this header of RFC 7240, UWS refuses a longer run limit than the user's account allows, and does not lower it.
+const (
+	PreferHeader = "Prefer"
+	PreferStrict = "handling=strict"
+)
+
 // maxWait is the longest WAIT that the server supports.
 const maxWait = 50 * time.Second
 
@@ -128,7 +134,7 @@ func (c *Client) submitForm(ctx context.Context, s Submission) (submitted Submit
 func (c *Client) submitRequest(s *Submission, form *form, submitted *Submitted, inDoubt *bool) *request {
 	return &request{
 		method: http.MethodPost, path: "/rest/" + url.PathEscape(s.Definition), repeatable: true,
-		header: http.Header{"Content-Type": {form.contentType}, KeyHeader: {s.Key}},
+		header: http.Header{"Content-Type": {form.contentType}, KeyHeader: {s.Key}, PreferHeader: {PreferStrict}},
 		body:   form.reader, length: form.length, inDoubt: inDoubt,
 		consume: func(resp *http.Response) error {
 			location, err := resp.Location()

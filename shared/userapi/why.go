@@ -46,6 +46,10 @@ type SiteAnswers struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Budgets are those against which the job would count. Only the answer to a Trial has them.
 	Budgets []Budget `json:"budgets,omitempty"`
+	// AccountRunLimitSeconds is the longest run limit of the caller's account, if the code allows more. RunLimitSeconds
+	// is then what the job would get. Only the answer to a Trial has them.
+	AccountRunLimitSeconds int64 `json:"accountRunLimitSeconds,omitempty"`
+	RunLimitSeconds        int64 `json:"runLimitSeconds,omitempty"`
 }
 
 // SiteAnswer is whether a site accepts a job, and why not.

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -107,6 +108,15 @@ With --files, write all its files into a directory.`,
 	return cmd
 }
 
+// runLimitText returns the default and the longest run limit of a code for the user. ofAccount is in seconds, or 0.
+func runLimitText(ofCode definition.DurationRange, ofAccount int64) string {
+	if ofAccount == 0 {
+		return ofCode.Default.String() + ", at most " + ofCode.Max.String()
+	}
+	greatest := config.Duration(time.Duration(ofAccount) * time.Second)
+	return fmt.Sprintf("%v, at most %v for you (the code allows %v)", min(ofCode.Default, greatest), greatest, ofCode.Max)
+}
+
 func (a *App) printDefinition(d *userapi.Definition) error {
 	content, err := decodeContent(d)
 	if err != nil {
@@ -129,7 +139,7 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 		{"cite", strings.Join(content.Cite, ", ")},
 		{"published", timeText(d.Published)},
 		{"digest", d.Digest},
-		{"run limit", content.Duration.Default.String() + ", at most " + content.Duration.Max.String()},
+		{"run limit", runLimitText(content.Duration, d.AccountRunLimitSeconds)},
 		{"kept for", content.Retention.Default.String()},
 		{"job list", jobList},
 	})

@@ -35,10 +35,15 @@ func (a *App) groupListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			heading := []string{"NAME", "SHARE", "MAX JOBS", "MAX SIZE", "TITLE"}
+			heading := []string{"NAME", "SHARE", "MAX JOBS", "MAX SIZE", "MAX DURATION", "MAX CORE HOURS", "PUBLIC RESULTS", "TITLE"}
 			return printList(a, list.Groups, heading, func(g userapi.Group) []string {
 				jobs, size := limitTexts(g.MaxJobs, g.MaxBytes)
-				return []string{g.Name, strconv.Itoa(g.Share), jobs, size, g.Title}
+				public := ""
+				if g.PublicResults {
+					public = "allowed"
+				}
+				return []string{g.Name, strconv.Itoa(g.Share), jobs, size, userapi.MaxRunLimitText(g.MaxRunLimitSeconds),
+					userapi.MaxCoreHoursText(g.MaxCoreHours), public, g.Title}
 			})
 		}))
 }
@@ -50,18 +55,23 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 	if !create {
 		short, long = "Change a group", "Change the group's settings that you give as flags. Only operators can "+
 			"do this."
-		example, done = "  consort group set users --max-jobs 100\n  consort group set radio --share 3", "changed"
+		example, done = `  consort group set users --max-jobs 100
+  consort group set anonymous --max-duration 10m --max-core-hours 200
+  consort group set radio --share 3 --public-results`, "changed"
 	}
 
 	var (
-		title string
-		share int32
-		f     limitFlags
+		title  string
+		share  int32
+		public bool
+		f      limitFlags
 	)
 	cmd := command(name+" NAME", short, long, example, argumentCount(1, 1), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 		group := userapi.SaveGroup{Title: ifGiven(cmd, "title", title), Share: ifGiven(cmd, "share", share)}
 		group.MaxJobs, group.MaxBytes = f.given(cmd)
+		group.MaxRunLimitSeconds, group.MaxCoreHours = f.givenTimes(cmd)
+		group.PublicResults = ifGiven(cmd, "public-results", public)
 
 		var err error
 		if create {
@@ -80,6 +90,8 @@ func (a *App) groupSaveCommand(name string, create bool) *cobra.Command {
 	cmd.Flags().Int32Var(&share, "share", 1,
 		"the group's `share` of all sites' cores when several groups have waiting jobs: a weight from 1 to 1000, "+
 			"relative to the other groups")
+	cmd.Flags().BoolVar(&public, "public-results", false, "let the members make their results public; "+
+		"--public-results=false ends that")
 	f.add(cmd.Flags())
 	return cmd
 }

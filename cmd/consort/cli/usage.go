@@ -20,12 +20,14 @@ An input that several jobs use counts once, until the last of those jobs is dele
 CORE-HOURS is your jobs' recent core time; the number is halved at the end of each week, so that old usage counts less.
 While many jobs wait, users and groups that have used less get their jobs started earlier.
 
-With --by, show totals instead: jobs, core hours, GPU hours, energy and CO2e. They include failed attempts and deleted jobs,
-and are never halved. You see yourself, your groups, and the sites that you administer. Totals are kept by month, so
---after and --before must be the first day of a month, in UTC.`,
+With --by or --code, show totals instead: jobs, failures, users, core hours, GPU hours, energy and CO2e. They include failed
+attempts and deleted jobs, and are never halved. You see yourself, your groups, and the sites that you administer. With
+--code, an author sees the totals of all users of that code, also by month. Totals are kept by month, so --after and
+--before must be the first day of a month, in UTC.`,
 		`  consort usage
   consort usage ada -o json
   consort usage --by month,code
+  consort usage --code cutout
   consort usage --by group,site --after 2026-01-01 --before 2027-01-01 -o csv`,
 		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			if len(q.By) > 0 {

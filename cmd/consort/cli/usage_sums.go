@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -36,7 +35,7 @@ func (a *App) addSumFlags(cmd *cobra.Command, q *userapi.UsageQuery) {
 	flags.StringVar(&q.Before, "before", "", "with --by: until the beginning of this `month`")
 	flags.StringVar(&q.User, "user", "", "with --by: only this `user`; the same as NAME")
 	flags.StringVar(&q.Group, "group", "", "with --by: only this `group`")
-	flags.StringVar(&q.Code, "code", "", "with --by: only this `code`")
+	flags.StringVar(&q.Code, "code", "", "show the totals of only this `code`")
 	flags.StringVar(&q.Site, "site", "", "with --by: only at this `site`")
 	flags.VarP(formatOrCSV{&a.output}, "output", "o", "`format` of the output: table or json; with --by also csv")
 	must(cmd.RegisterFlagCompletionFunc("output", fixedWords("table", "json", "csv")))
@@ -45,6 +44,9 @@ func (a *App) addSumFlags(cmd *cobra.Command, q *userapi.UsageQuery) {
 
 // checkSumFlags refuses flags that would be ignored, and takes the user from the arguments.
 func (a *App) checkSumFlags(cmd *cobra.Command, q *userapi.UsageQuery, args []string) error {
+	if q.Code != "" && !cmd.Flags().Changed("by") {
+		q.By = []string{"code"}
+	}
 	switch {
 	case len(q.By) == 0 && (len(q.Values()) > 0 || a.output == csvFormat || cmd.Flags().Changed("by")):
 		return usageError(cmd, "these options need --by, with one or more of month, user, group, code and site")
@@ -76,15 +78,25 @@ func (a *App) printSums(ctx context.Context, c *userapi.Client, q userapi.UsageQ
 	var rows [][]string
 	for _, r := range sums.Rows {
 		r.Code = a.codeName(r.Code, r.Script)
-		rows = append(rows, append(usagetext.Names(&r, sums.By), useCells(&r.Use)...))
+		rows = append(rows, append(usagetext.Names(&r, sums.By), sumCells(&r.Use)...))
 	}
-	total := slices.Concat([]string{"(total)"}, make([]string, len(sums.By)-1), useCells(&sums.Total))
-	heading := append(strings.Fields(strings.ToUpper(strings.Join(sums.By, " "))), useHeadings...)
-	defer a.notify("\nThese totals cover %s. USED is the CPU time as a share of the core hours.\n%s", sums.Of, sums.Method)
+	total := slices.Concat([]string{"(total)"}, make([]string, len(sums.By)-1), sumCells(&sums.Total))
+	heading := append(strings.Fields(strings.ToUpper(strings.Join(sums.By, " "))), sumHeadings...)
+	if sums.Total.EnergyKWh != nil {
+		defer a.notify("%s", sums.Method)
+	}
+	defer a.notify("\nThese totals cover %s. USED is the CPU time as a share of the core hours.", sums.Of)
 	return a.printTable(heading, append(rows, total))
 }
 
 var useHeadings = []string{"JOBS", "ATTEMPTS", "CORE HOURS", "USED", "GPU HOURS", "ENERGY", "CO2E"}
+
+// sumHeadings are useHeadings with the columns that a footprint lacks.
+var sumHeadings = slices.Concat(useHeadings[:2], []string{"FAILURES", "USERS"}, useHeadings[2:])
+
+func sumCells(u *userapi.Use) []string {
+	return slices.Insert(useCells(u), 2, usagetext.Failures(u, wholeText), wholeText(u.Users))
+}
 
 func useCells(u *userapi.Use) []string {
 	return []string{
@@ -119,7 +131,10 @@ Each job counts once, and in full. Energy and CO2e are estimated from the factor
 			}
 			rows = append(rows, append([]string{"(total)"}, useCells(&f.Total)...))
 			heading := slices.Concat([]string{"SITE"}, useHeadings, []string{"FACTORS"})
-			return errors.Join(a.printTable(heading, rows), a.printLines(f.Method))
+			if err := a.printTable(heading, rows); err != nil || f.Total.EnergyKWh == nil {
+				return err
+			}
+			return a.printLines(f.Method)
 		}))
 	cmd.Flags().BoolVar(&alone, "alone", false, "count only this job, or the job that produced this file, without "+
 		"upstream jobs")

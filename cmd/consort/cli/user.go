@@ -38,7 +38,8 @@ func (a *App) userListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			heading := []string{"NAME", "STATE", "ROLES", "GROUPS", "MAX JOBS", "MAX SIZE", "FULL NAME"}
+			heading := []string{"NAME", "STATE", "ROLES", "GROUPS", "MAX JOBS", "MAX SIZE", "MAX DURATION", "MAX CORE HOURS",
+				"FULL NAME"}
 			return printList(a, list.Users, heading, func(u userapi.User) []string {
 				state := "active"
 				if u.Disabled {
@@ -46,7 +47,7 @@ func (a *App) userListCommand() *cobra.Command {
 				}
 				jobs, size := limitTexts(u.MaxJobs, u.MaxBytes)
 				return []string{u.Name, state, strings.Join(u.Roles, ", "), strings.Join(u.Groups, ", "), jobs, size,
-					u.FullName}
+					userapi.MaxRunLimitText(u.MaxRunLimitSeconds), userapi.MaxCoreHoursText(u.MaxCoreHours), u.FullName}
 			})
 		}))
 }
@@ -65,6 +66,7 @@ func (a *App) printAccount(account *userapi.Account) error {
 	}
 	jobs, size := limitTexts(account.MaxJobs, account.MaxBytes)
 	heading := []string{"NAME", "ROLES", "GROUPS", "JOBS", "MAX JOBS", "SIZE", "MAX SIZE", "CORE-HOURS"}
+	defer a.sayTimeLimits(account)
 	if account.PackageBytes > 0 {
 		defer a.notify("SIZE includes %s for the packages of codes and drafts; see consort definition rm --help.", bytesText(account.PackageBytes))
 	}
@@ -105,6 +107,7 @@ func (f *userFlags) change(cmd *cobra.Command) userapi.SaveUser {
 		Disabled: ifGiven(cmd, "disabled", f.disabled),
 	}
 	change.MaxJobs, change.MaxBytes = f.limitFlags.given(cmd)
+	change.MaxRunLimitSeconds, change.MaxCoreHours = f.limitFlags.givenTimes(cmd)
 	return change
 }
 

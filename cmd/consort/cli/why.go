@@ -111,6 +111,10 @@ func (a *App) dryRun(ctx context.Context, c *userapi.Client, s *userapi.Submissi
 	} else {
 		err = a.printSiteAnswers(answers, "")
 	}
+	if greatest := answers.AccountRunLimitSeconds; greatest > 0 {
+		a.notify("Time limit: %s; you may ask for at most %s.", secondsText(float64(answers.RunLimitSeconds)),
+			secondsText(float64(greatest)))
+	}
 	for _, b := range answers.Budgets {
 		if !b.NeedsWarning() { // the others are among the warnings
 			a.notify("Budget: %s", b.Text)

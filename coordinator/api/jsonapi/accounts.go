@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/api/route"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/coordinator/usage"
 	"consort/shared/userapi"
 )
 
@@ -78,6 +79,7 @@ func userView(u *state.User) userapi.User {
 	return userapi.User{
 		Name: u.GetName(), FullName: u.GetFullName(), Email: u.GetEmail(), Roles: u.GetRoles(), Groups: u.GetGroups(),
 		Disabled: u.GetDisabled(), MaxJobs: u.GetMaxJobs(), MaxBytes: u.GetMaxBytes(),
+		MaxRunLimitSeconds: u.GetMaxRunSeconds(), MaxCoreHours: usage.MaxCoreHours(u.GetMaxCoreMs()),
 		Created: state.Time(u.GetCreatedUs()),
 		Removed: state.Time(u.GetRemovedUs()),
 	}
@@ -102,6 +104,8 @@ func accountView(a *accounts.Account) userapi.Account {
 		DefinitionBytes: a.DefinitionBytes, PackageBytes: a.PackageBytes, CoreSeconds: a.CoreSeconds,
 	}
 	view.MaxJobs, view.MaxBytes = a.MaxJobs, a.MaxBytes
+	view.MaxRunLimitSeconds, view.MaxCoreHours = a.MaxRunSeconds, usage.MaxCoreHours(a.Month.LimitMs)
+	view.Month = usage.MonthlyBudget(a.Month)
 	return view
 }
 
@@ -125,9 +129,14 @@ func (h *Handlers) changeUser(c *fiber.Ctx) (err error) {
 }
 
 func (h *Handlers) saveUser(c *fiber.Ctx, r userapi.SaveUser, create bool) error {
-	err := h.Accounts.SaveUser(request.Context(c), request.Principal(c), &command.SaveUser{
+	coreMs, err := usage.MaxCoreMs(r.MaxCoreHours)
+	if err != nil {
+		return err
+	}
+	err = h.Accounts.SaveUser(request.Context(c), request.Principal(c), &command.SaveUser{
 		Name: r.Name, Create: create, FullName: r.FullName, Email: r.Email, Disabled: r.Disabled, Roles: namesOf(r.Roles),
 		Groups: namesOf(r.Groups), MaxJobs: r.MaxJobs, MaxBytes: r.MaxBytes,
+		MaxRunSeconds: r.MaxRunLimitSeconds, MaxCoreMs: coreMs,
 	})
 	return sendSaved(c, create, err)
 }
@@ -176,6 +185,7 @@ func (h *Handlers) listGroups(c *fiber.Ctx) error {
 	for _, g := range groups {
 		list.Groups = append(list.Groups, userapi.Group{
 			Name: g.Name, Title: g.Title, MaxJobs: g.MaxJobs, MaxBytes: g.MaxBytes, Share: g.ShareOrDefault(),
+			MaxRunLimitSeconds: g.MaxRunSeconds, MaxCoreHours: usage.MaxCoreHours(g.MaxCoreMs), PublicResults: g.PublicResults,
 			Created: state.Time(g.CreatedUs),
 		})
 	}
@@ -202,8 +212,13 @@ func (h *Handlers) changeGroup(c *fiber.Ctx) (err error) {
 }
 
 func (h *Handlers) saveGroup(c *fiber.Ctx, r userapi.SaveGroup, create bool) error {
-	err := h.Accounts.SaveGroup(request.Context(c), request.Principal(c), &command.SaveGroup{
+	coreMs, err := usage.MaxCoreMs(r.MaxCoreHours)
+	if err != nil {
+		return err
+	}
+	err = h.Accounts.SaveGroup(request.Context(c), request.Principal(c), &command.SaveGroup{
 		Name: r.Name, Create: create, Title: r.Title, MaxJobs: r.MaxJobs, MaxBytes: r.MaxBytes, Share: r.Share,
+		MaxRunSeconds: r.MaxRunLimitSeconds, MaxCoreMs: coreMs, PublicResults: r.PublicResults,
 	})
 	return sendSaved(c, create, err)
 }

@@ -115,6 +115,7 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 	d := userapi.Definition{DefinitionSummary: definitionView(c, e), Content: e.Definition, Source: string(source)}
 	d.NewerVersion = h.Definitions.Newer(request.Principal(c), d.Name, d.Version)
 	d.Script = h.Definitions.ScriptName(d.Name, d.Version)
+	d.AccountRunLimitSeconds = h.accountRunLimit(c, e.Definition)
 	if d.ScriptVersions, err = h.scriptVersions(c, e.Record); err != nil {
 		return err
 	}
@@ -135,6 +136,11 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 		return err
 	}
 	return c.JSON(d)
+}
+
+// accountRunLimit returns the longest run limit of the caller for a definition, if the definition allows more, or 0.
+func (h *Handlers) accountRunLimit(c *fiber.Ctx, d *definition.Definition) int64 {
+	return h.Jobs.AccountRunLimit(request.Principal(c).Owner(), d, []string{d.OwnSite().Name})
 }
 
 // scriptVersions is nil for a request with the stored name: "consort run" sends those, and needs no list.
@@ -213,7 +219,7 @@ func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	needs := jobs.Plan(p, e, jobs.Request{}).Needs()
+	needs := h.Jobs.Plan(p, e, jobs.Request{}).Needs()
 	return c.JSON(userapi.Publication{
 		DefinitionSummary: definitionView(c, e), Sites: h.Scheduler.Sites(needs),
 		SitesWithoutGrant: h.Scheduler.SitesWithoutGrant(needs), SitesBehind: behind, OwnSite: h.OwnSite, Key: e.Record.Key,

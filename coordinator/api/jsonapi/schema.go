@@ -22,13 +22,14 @@ func (h *Handlers) getSchema(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return c.JSON(requestSchema(published.Definition), schemaType)
+	d := published.Definition
+	return c.JSON(requestSchema(d, h.accountRunLimit(c, d)), schemaType)
 }
 
 // requestSchema returns the schema of userapi.CreateJob for a complete job of a definition. It has values in their
 // standard spelling; the server also reads others, such as "3 keV". No input is required, because a file can come in
-// another part of the request.
-func requestSchema(d *definition.Definition) schema {
+// another part of the request. maxRunSeconds is the longest run limit that is not refused, or 0.
+func requestSchema(d *definition.Definition, maxRunSeconds int64) schema {
 	values, required := schema{}, []string{}
 	for i := range d.Parameters {
 		p := &d.Parameters[i]
@@ -53,7 +54,7 @@ func requestSchema(d *definition.Definition) schema {
 	s := objectSchema(needed, schema{
 		"definition": schema{"type": "string", "default": d.Name + "@" + d.Version},
 		"values":     objectSchema(required, values),
-		"settings":   settingsSchema(),
+		"settings":   settingsSchema(maxRunSeconds),
 		"run":        schema{"type": "boolean", "default": false},
 		"reuse":      schema{"type": "boolean", "default": false},
 
@@ -193,7 +194,7 @@ func resourceSchema(kind definition.ResourceKind, limits definition.Limits) sche
 	return s
 }
 
-func settingsSchema() schema {
+func settingsSchema(maxRunSeconds int64) schema {
 	all := schema{}
 	for _, row := range setting.All {
 		s := schema{"type": "string"}
@@ -204,6 +205,9 @@ func settingsSchema() schema {
 			s = schema{"type": "boolean"}
 		case row.Field == setting.RunLimitField:
 			s = schema{"type": "integer", "minimum": 0, "x-unit": "s"}
+			if maxRunSeconds > 0 {
+				s["maximum"] = maxRunSeconds
+			}
 		case row.Field == setting.PriorityField:
 			s = schema{"type": "integer", "minimum": -state.MaxPriority, "maximum": state.MaxPriority, "default": 0}
 		case row.Field == setting.NotifyField:

@@ -132,7 +132,11 @@ func (h *Handlers) answerTrial(c *fiber.Ctx, published *definitions.Published, t
 		return &httperror.Error{Status: http.StatusForbidden, Code: "closed", Message: published.Closed}
 	}
 	r.Parameters = h.Jobs.ResolveLinks(request.Context(c), p, published.Definition, r.Parameters)
-	answers := h.siteAnswers(p, jobs.Plan(p, published, r))
+	planned := h.Jobs.Plan(p, published, r)
+	answers := h.siteAnswers(p, planned)
+	if greatest := h.Jobs.AccountRunLimit(p.Owner(), published.Definition, planned.Spec.SiteChoice.GetWanted()); greatest > 0 {
+		answers.AccountRunLimitSeconds, answers.RunLimitSeconds = greatest, planned.RunLimitSeconds
+	}
 	for _, doubt := range doubts {
 		answers.Warnings = append(answers.Warnings, doubt.Error())
 	}

@@ -68,6 +68,7 @@ func (h *Handlers) create(
 	if r.Request, err = takeJobRequest(form); err != nil {
 		return target{}, err
 	}
+	r.LowersRunLimit = !prefersStrict(c)
 
 	created, err := h.Jobs.Create(request.Context(c), p, r)
 	if err != nil {
@@ -86,6 +87,11 @@ func (h *Handlers) create(
 		c.Set(userapi.DeprecatedHeader, "true")
 	}
 	return target{p, name, created.ID, h.jobURL(c, name, created.ID)}, nil
+}
+
+// prefersStrict reports whether the client wants an error in place of a run limit that the user's account lowers.
+func prefersStrict(c *fiber.Ctx) bool {
+	return strings.Contains(strings.ToLower(c.Get(userapi.PreferHeader)), userapi.PreferStrict)
 }
 
 // maxWarnings limits the headers of an answer. The notes of the job have all warnings.

@@ -214,6 +214,7 @@ func takePhase(form *request.Form) string {
 }
 
 func (h *Handlers) updateJob(c *fiber.Ctx, t target, r jobs.Request) error {
+	r.LowersRunLimit = !prefersStrict(c)
 	updated, err := h.Jobs.Update(request.Context(c), t.Principal, t.list, t.id, r)
 	if err != nil {
 		return err

@@ -99,7 +99,7 @@ func (h *Handlers) getCodeAvailability(c *fiber.Ctx) error {
 		return h.sendAvailability(c, published.Closed, time.Time{})
 	}
 
-	outage, err := h.Outage(jobs.Plan(request.Principal(c), published, jobs.Request{}))
+	outage, err := h.Outage(h.Jobs.Plan(request.Principal(c), published, jobs.Request{}))
 	switch {
 	case err != nil:
 		return err

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/coordinator/usage"
 	"consort/shared/setting"
 	"consort/shared/uws"
 )
@@ -27,6 +28,7 @@ type accountPage struct {
 	MailProblem                          string
 
 	Jobs, Space         usedLimit
+	Time                page.TimeQuotas
 	Uploads             *uploadSection
 	Largest, Expiring   []storedJob
 	ConfirmURL, KeepURL string
@@ -91,6 +93,7 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken, outcome string) error {
 		Roles:       strings.Join(u.User.GetRoles(), ", "), Groups: strings.Join(u.User.GetGroups(), ", "),
 		Jobs:    usedLimit{u.UsedJobs, u.MaxJobs, page.Number(u.UsedJobs), page.Number(u.MaxJobs)},
 		Space:   usedLimit{u.UsedBytes, u.MaxBytes, page.Bytes(u.UsedBytes), page.Bytes(u.MaxBytes)},
+		Time:    page.NewTimeQuotas(u.MaxRunSeconds, usage.MonthlyBudget(u.Month)),
 		Largest: h.storedJobs(c, u.Largest), Expiring: h.storedJobs(c, u.Expiring),
 		ConfirmURL: page.Path(c, "jobs", "confirm"), KeepURL: page.Path(c, "account", "keep"),
 		TokensURL: page.Path(c, "account", "tokens"), PasswordURL: page.Path(c, "password"), NewToken: newToken,

@@ -212,7 +212,7 @@ func (o *overview) publicCode(published *definitions.Published) code {
 
 func (o *overview) code(published *definitions.Published) code {
 	d, shown := published.Definition, o.publicCode(published)
-	shown.Sites = strings.Join(o.Scheduler.Sites(jobs.Plan(o.user, published, jobs.Request{}).Needs()), ", ")
+	shown.Sites = strings.Join(o.Scheduler.Sites(o.Jobs.Plan(o.user, published, jobs.Request{}).Needs()), ", ")
 	stats := o.Jobs.RunStats(o.user, d.Name)
 	shown.Waits, shown.Runs = page.UsualTime(stats.MedianWait), page.UsualTime(stats.MedianRun)
 	shown.Bars, shown.Outcomes = bars(stats.Last)

@@ -197,3 +197,17 @@ func TestLinksOfOperatorsPages(t *testing.T) {
 		}
 	}
 }
+
+func TestFormOfAGroupSetsTimesAndPublicResults(t *testing.T) {
+	w := newManageWorld(t)
+	const users = "/admin/groups/users"
+	w.save(users, "do", "save", "duration", "3 h", "core-hours", "0.5", "public-results", "on")
+	coordtest.CheckHas(t, w.open(users), `name="duration" value="3h"`, `name="core-hours" value="0.5"`, `name="public-results" checked`)
+	w.tab(users).wantAt(http.StatusBadRequest, "duration", "do", "save", "duration", "400d")
+	w.tab(users).wantAt(http.StatusBadRequest, "core-hours", "do", "save", "core-hours", "NaN")
+
+	w.save("/admin/users/alice", "do", "save", "core-hours", "none")
+	if a := w.account("alice"); a.MaxRunLimitSeconds != 3*3600 || a.MaxCoreHours != 0 {
+		t.Errorf("alice has %d s and %v core hours, want 3 h of her group, and no limit", a.MaxRunLimitSeconds, a.MaxCoreHours)
+	}
+}

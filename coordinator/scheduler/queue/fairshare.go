@@ -58,6 +58,7 @@ type owner struct {
 	name  string
 	group *group
 	late  *entry // its job in Queue.late
+	hours freeHours
 }
 
 func (o *owner) add(e *entry, key lineKey) {

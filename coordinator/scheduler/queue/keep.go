@@ -41,7 +41,7 @@ func (q *Queue) passOthers(leased *entry, s *site, now time.Time) {
 func (q *Queue) passNext(ls *lines, s *site, now time.Time) {
 	kinds := func() []*kind { return q.acceptedBy(s) }
 	mayStart := func(k *kind) bool { return !k.blocked && s.accepts(k) }
-	l := ls.firstOf(kinds, mayStart, func(*line) bool { return true })
+	l := ls.firstOf(kinds, mayStart, func(l *line) bool { return !l.jobs[0].lacksHours(s) })
 	if l == nil {
 		return
 	}
@@ -93,7 +93,7 @@ func (q *Queue) isPossible(e *entry) bool {
 		return false
 	}
 	for _, s := range q.sites {
-		if !s.offline && s.accepts(e.line.kind) {
+		if !s.offline && s.accepts(e.line.kind) && !e.lacksHours(s) {
 			return true
 		}
 	}
@@ -150,7 +150,7 @@ func (q *Queue) earliest(e *entry, now time.Time) (best *site, found kept) {
 		if s.holds != nil || s.stale || s.offline || !s.accepts(e.line.kind) || q.failedAt(s, e.line.lineKey) {
 			continue
 		}
-		if _, waited := e.waited[s]; waited {
+		if _, waited := e.waited[s]; waited || e.lacksHours(s) {
 			continue
 		}
 		at, spare, ok := s.roomFor(e.line.kind.room, now)
@@ -177,7 +177,7 @@ func (s *site) plan(now time.Time) bool {
 	}
 	k := s.holds.line.kind
 	at, spare, ok := s.roomFor(k.room, now)
-	if !ok || k.blocked || !s.accepts(k) {
+	if !ok || k.blocked || !s.accepts(k) || s.holds.lacksHours(s) {
 		return false
 	}
 	s.at, s.spare = at, spare

@@ -58,6 +58,7 @@ type lineKey struct {
 	kind   *kind
 	failed string // sites where the jobs failed, one per line, while they prefer others
 	move   *move  // a job that is on its way to another site has a line of its own
+	owner  *owner // in the lines that owners share, so that one without core hours holds up no other
 }
 
 func (l *line) before(other *line) bool {

@@ -122,9 +122,9 @@ func (q *Queue) firstFitting(s *site, ls *lines, now time.Time) *entry {
 	return l.jobs[0]
 }
 
-// prefersOther reports whether a job waits for another site, although this one has room for it.
+// prefersOther reports whether a job waits for another site or for core hours, although this site has room for it.
 func (q *Queue) prefersOther(e *entry, s *site, now time.Time) bool {
-	return !e.line.move.allows(s) || q.failedAt(s, e.line.lineKey) || q.waitsForData(e, s, now) ||
+	return e.lacksHours(s) || !e.line.move.allows(s) || q.failedAt(s, e.line.lineKey) || q.waitsForData(e, s, now) ||
 		q.waitsForFreeSite(e, s, now)
 }
 
@@ -172,6 +172,7 @@ func (q *Queue) lease(e *entry, s *site, now time.Time) Lease {
 	q.SetRun(Run{
 		Job: e.ID, Owner: e.Owner, Site: s.Name, Room: e.Needs.Capacity(), RunLimit: e.Needs.RunLimit, Leased: now,
 	})
+	e.owner.hours.ms -= q.runs[e.ID].reservedMs()
 	if l.move != nil && l.move.to == s {
 		s.trials[e.ID] = struct{}{}
 	}

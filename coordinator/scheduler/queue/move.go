@@ -156,7 +156,7 @@ func (q *Queue) nextArrival(s *site) *entry {
 // canReceive reports whether the site can get a job for which it has kept room.
 func (s *site) canReceive(e *entry) bool {
 	k := e.line.kind
-	return !s.stale && !k.blocked && s.accepts(k) && k.room.Fits(s.free, s.Poll.Total)
+	return !s.stale && !k.blocked && s.accepts(k) && k.room.Fits(s.free, s.Poll.Total) && !e.lacksHours(s)
 }
 
 // EndLateMoves ends the moves that take too long, or whose new site has gone. It returns the queued jobs that any

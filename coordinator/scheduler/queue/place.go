@@ -20,6 +20,9 @@ func (q *Queue) Place(ids []string, now time.Time) []Lease {
 			e := fresh[ls][0]
 			fresh[ls] = fresh[ls][1:]
 			d := demand{e.line.lineKey, e.Needs.RunLimit}
+			if e.owner.hours.isSpent() { // the same jobs of other owners may start
+				d.owner = e.owner
+			}
 			if !tried[d] {
 				if s := q.siteFor(e, now); s != nil {
 					leases = append(leases, q.lease(e, s, now))

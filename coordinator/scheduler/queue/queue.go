@@ -144,8 +144,10 @@ func (q *Queue) enqueue(e *entry) {
 	e.rank = rank{place: e.Place} // among the jobs of others, the priority does not count
 	switch {
 	case e.First:
+		key.owner = e.owner
 		q.first.add(e, key)
 	case e.owner.late == e:
+		key.owner = e.owner
 		q.late.add(e, key)
 	default:
 		e.rank.priority = e.ownRank()

@@ -149,7 +149,9 @@ func (r *run) use() use {
 
 // Return puts a job back that could not be given to its site. It is again before the jobs before which it was.
 func (q *Queue) Return(l Lease) {
-	q.dropRun(l.Job.ID)
+	if r := q.dropRun(l.Job.ID); r != nil {
+		r.owner.hours.ms += r.reservedMs()
+	}
 	s := q.site(l.Site)
 	s.report.leased = s.report.leased.Minus(l.Job.Needs.Capacity())
 	clear(q.freest)

@@ -76,6 +76,7 @@ type versionPage struct {
 	This          version
 	All           []version
 	RunURL, Sites string
+	UsageURL      string
 	NotInOPUS     opus.Report
 	Editor        *editor
 	Expires       time.Time // of a draft without jobs
@@ -87,11 +88,12 @@ type versionPage struct {
 
 func (h *Handlers) getVersion(c *fiber.Ctx, s *stored) error {
 	user, files := request.Principal(c), s.bundle.ByPath()
-	needs := jobs.Plan(user, s.Published, jobs.Request{}).Needs()
+	needs := jobs.PlanWithoutQuotas(user, s.Published, jobs.Request{}).Needs()
 	p := versionPage{
 		This: newVersion(c, s.Record), RunURL: page.Path(c, "codes", s.Record.Ref()),
-		Sites:   strings.Join(h.scheduler.Sites(needs), ", "),
-		Granted: h.definitions.GrantedSites(s.Record.Name), WithoutGrant: h.scheduler.SitesWithoutGrant(needs),
+		UsageURL: page.Path(c, "usage") + "?of=code:" + s.Record.Name,
+		Sites:    strings.Join(h.scheduler.Sites(needs), ", "),
+		Granted:  h.definitions.GrantedSites(s.Record.Name), WithoutGrant: h.scheduler.SitesWithoutGrant(needs),
 	}
 	all, err := h.definitions.Versions(user, s.Record.Name)
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
-	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/setting"
 	"consort/shared/usertext"
@@ -115,7 +114,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		Action: f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
 		Button: "Run " + f.Jobs.ShownName(f.code.Name, f.code.Version),
 		Expect: f.expectation(a), Programs: f.programs(a),
-		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),
+		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, f.Jobs.Plan(f.user, f.published, a.request)),
 		Closed: cmp.Or(f.published.Closed, f.published.Record.Notice()), IsClosed: f.published.Closed != "",
 	}
 	for _, b := range f.Usage.InForce(f.user) {
@@ -473,7 +472,7 @@ type expectation struct {
 type link struct{ URL, Title string }
 
 func (f *codeForm) expectation(a *answers) expectation {
-	limit := f.code.Duration.Default.Std()
+	limit := f.durations(a).Default.Std()
 	if chosen := a.request.RunLimit; chosen != nil {
 		limit = time.Duration(*chosen) * time.Second
 	}

@@ -33,15 +33,31 @@ func (f *codeForm) readSettings(a *answers, form *request.Form) {
 	if a.settings.RunLimit == nil {
 		return
 	}
-	limit, allowed := config.Duration(time.Duration(*a.settings.RunLimit)*time.Second), f.code.Duration
+	limit, allowed := config.Duration(time.Duration(*a.settings.RunLimit)*time.Second), f.durations(a)
 	a.typed[setting.RunLimitField] = limit.String()
 	if limit > allowed.Max {
-		why := "must be from 1s to " + allowed.Max.String()
+		why := "must be from 1s to " + allowed.Max.String() + f.whoseLimit(allowed)
 		a.problems = append(a.problems, definition.Problem{Name: setting.RunLimitField, Why: why})
 	}
 	if limit > allowed.Max || limit == allowed.Default {
 		a.settings.RunLimit = nil
 	}
+}
+
+// durations returns the default and the longest run limit for the user of the form.
+func (f *codeForm) durations(a *answers) definition.DurationRange {
+	return f.Jobs.Durations(f.user.Owner(), f.code, a.settings.Sites)
+}
+
+// whoseLimit completes a text about the longest run limit, if that is not the one of the code.
+func (f *codeForm) whoseLimit(allowed definition.DurationRange) string {
+	switch {
+	case allowed.Max == f.code.Duration.Max:
+		return ""
+	case f.user.Owner() == "":
+		return " without a login"
+	}
+	return " for your account"
 }
 
 // notice is the box with which the user asks for a notice when the job is done.
@@ -88,8 +104,9 @@ func (f *codeForm) addSettings(p *formPage, a *answers, errors map[string]string
 		case setting.NotifyField:
 			p.Notice = f.noticeBox(a.settings.Notify)
 		case setting.RunLimitField: // and the resources, which belong next to it
-			usual := f.code.Duration.Default.String()
-			add(text(s.Field, s.Title, s.About+" At most "+f.code.Duration.Max.Text(), cmp.Or(shown.Value, usual), usual))
+			durations := f.durations(a)
+			usual := durations.Default.String()
+			add(text(s.Field, s.Title, s.About+" At most "+durations.Max.Text()+f.whoseLimit(durations), cmp.Or(shown.Value, usual), usual))
 			for _, kind := range f.resourceKinds() {
 				usual, _, _ := kind.Limits(f.code.Limits)
 				allowed := kind.Allowed(f.code.Limits)

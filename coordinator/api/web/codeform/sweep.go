@@ -320,7 +320,7 @@ func (f *codeForm) estimate(a *answers, count int) string {
 	if run == nil || slices.ContainsFunc(definition.ResourceKinds[:], isInTable) {
 		return ""
 	}
-	cores := state.CoresOf(jobs.Plan(f.user, f.published, a.request).Spec.Resources)
+	cores := state.CoresOf(f.Jobs.Plan(f.user, f.published, a.request).Spec.Resources)
 	seconds := run.Seconds() * float64(cores) * float64(count)
 	if seconds < 1 {
 		return ""

@@ -25,6 +25,18 @@ type groupRow struct {
 	Limits                   limits
 	Members                  []*state.User
 	IsFixed                  bool // it always exists, and has no list of members
+	PublicResults            bool
+}
+
+// MayBePublic reports whether the group can have public results.
+func (g groupRow) MayBePublic() bool { return g.Name != state.GroupAnonymous }
+
+// PublicBox is the value that the box "Public results" sends.
+func (g groupRow) PublicBox() string {
+	if g.PublicResults {
+		return "on"
+	}
+	return ""
 }
 
 // fixedGroups always exist, and have no list of members.
@@ -57,7 +69,7 @@ func (h *Handlers) groups(c *fiber.Ctx) (rows []groupRow, err error) {
 	}
 	for _, g := range all {
 		rows = append(rows, groupRow{g.Name, path(c, "groups", g.Name), g.Title, fmt.Sprint(g.ShareOrDefault()),
-			limitsOf(g.MaxJobs, g.MaxBytes), members[g.Name], isFixedGroup(g.Name)})
+			limitsOf(g), members[g.Name], isFixedGroup(g.Name), g.PublicResults})
 	}
 	return rows, err
 }
@@ -144,9 +156,14 @@ func (h *Handlers) saveGroup(c *fiber.Ctx, f *form, name string) error {
 	}
 	g := &command.SaveGroup{Name: name, Title: f.newText("title", now.Title)}
 	shareText := f.newText("share", now.Share)
-	if g.MaxJobs, g.MaxBytes, err = readLimits(f, now.Limits); err != nil {
+	if box, changed := f.Text("public-results", now.PublicBox()); changed {
+		g.PublicResults = new(box != "")
+	}
+	changed, err := readLimits(f, now.Limits)
+	if err != nil {
 		return err
 	}
+	g.MaxJobs, g.MaxBytes, g.MaxRunSeconds, g.MaxCoreMs = changed.jobs, changed.bytes, changed.runSeconds, changed.coreMs
 	if shareText != nil {
 		share, err := value.ParseWhole(*shareText, 32)
 		if err != nil || share < 1 || share > state.MaxShare {

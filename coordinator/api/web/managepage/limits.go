@@ -5,48 +5,65 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
+	"consort/coordinator/usage"
 	"consort/shared/config"
 	"consort/shared/userapi"
 )
 
 // limits are those of a user or a group, as text. An empty one is not set.
-type limits struct{ Jobs, Space string }
+type limits struct{ Jobs, Space, Duration, CoreHours string }
 
-func limitsOf(jobs, bytes int64) limits {
-	text := func(limit int64, exact string) string {
-		switch limit {
-		case 0:
-			return ""
-		case userapi.NoLimit:
-			return userapi.NoLimitText
-		}
-		return exact
-	}
-	return limits{text(jobs, strconv.FormatInt(jobs, 10)), text(bytes, config.Size(bytes).String())}
+// limited is a user or a group.
+type limited interface {
+	GetMaxJobs() int64
+	GetMaxBytes() int64
+	GetMaxRunSeconds() int64
+	GetMaxCoreMs() int64
 }
 
-// readLimits returns the limits that the user has changed; the others are nil. It is called after the other fields
-// were read, because it returns a conflict in any of them before a mistake.
-func readLimits(f *form, current limits) (jobs, bytes *int64, err error) {
-	jobsText, spaceText := f.newText("jobs", current.Jobs), f.newText("space", current.Space)
+func limitsOf(l limited) limits {
+	return limits{
+		Jobs:      userapi.LimitText(l.GetMaxJobs(), func(n int64) string { return strconv.FormatInt(n, 10) }),
+		Space:     userapi.LimitText(l.GetMaxBytes(), func(n int64) string { return config.Size(n).String() }),
+		Duration:  userapi.MaxRunLimitText(l.GetMaxRunSeconds()),
+		CoreHours: userapi.MaxCoreHoursText(usage.MaxCoreHours(l.GetMaxCoreMs())),
+	}
+}
+
+// changedLimits has the limits that the user has changed; the others are nil.
+type changedLimits struct{ jobs, bytes, runSeconds, coreMs *int64 }
+
+// readLimits is called after the other fields were read, because it returns a conflict in any of them before a mistake.
+func readLimits(f *form, current limits) (c changedLimits, err error) {
+	jobs, space := f.newText("jobs", current.Jobs), f.newText("space", current.Space)
+	duration, coreHours := f.newText("duration", current.Duration), f.newText("core-hours", current.CoreHours)
 	if err := f.Err(); err != nil {
-		return nil, nil, err
+		return c, err
 	}
-	jobs, err = parseLimit(jobsText, userapi.ParseMaxJobs)
-	if err != nil {
-		return nil, nil, page.AtField("jobs", err)
+
+	if c.jobs, err = parseLimit(jobs, userapi.ParseMaxJobs); err != nil {
+		return c, page.AtField("jobs", err)
 	}
-	bytes, err = parseLimit(spaceText, userapi.ParseMaxBytes)
-	return jobs, bytes, page.AtField("space", err)
+	if c.bytes, err = parseLimit(space, userapi.ParseMaxBytes); err != nil {
+		return c, page.AtField("space", err)
+	}
+	if c.runSeconds, err = parseLimit(duration, userapi.ParseMaxRunLimit); err != nil {
+		return c, page.AtField("duration", err)
+	}
+	hours, err := parseLimit(coreHours, userapi.ParseMaxCoreHours)
+	if err == nil {
+		c.coreMs, err = usage.MaxCoreMs(hours)
+	}
+	return c, page.AtField("core-hours", err)
 }
 
 // parseLimit refuses 0, because a limit that is stored as 0 is not set.
-func parseLimit(text *string, parse func(string) (int64, error)) (*int64, error) {
+func parseLimit[T int64 | float64](text *string, parse func(string) (T, error)) (*T, error) {
 	if text == nil {
 		return nil, nil
 	}
 	if *text == "" {
-		return new(int64), nil
+		return new(T), nil
 	}
 	limit, err := parse(*text)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/coordinator/usage"
 	"consort/shared/userapi"
 )
 
@@ -64,6 +65,7 @@ type userPage struct {
 	Limits           limits
 	Created, Removed time.Time
 	Jobs, Space      string // that the user has now
+	Time             page.TimeQuotas
 	JobsURL, LogURL  string
 	Invitation       string
 	CanInvite        bool
@@ -90,10 +92,11 @@ func (h *Handlers) sendUser(c *fiber.Ctx, invitation string) error {
 		return err
 	}
 	content := userPage{
-		frame: h.frame(c, "users", name), userRow: userRowOf(c, a.User), Limits: limitsOf(a.User.MaxJobs, a.User.MaxBytes),
+		frame: h.frame(c, "users", name), userRow: userRowOf(c, a.User), Limits: limitsOf(a.User),
 		Created: state.Time(a.User.CreatedUs), Removed: state.Time(a.User.RemovedUs), Invitation: invitation,
 		CanInvite: a.User.Application == "", InvitationEnd: invitationEnd(a.User),
 		Jobs: usedOf(a.UsedJobs, a.MaxJobs, page.Number), Space: usedOf(a.UsedBytes, a.MaxBytes, page.Bytes),
+		Time:    page.NewTimeQuotas(a.MaxRunSeconds, usage.MonthlyBudget(a.Month)),
 		JobsURL: page.Path(c, "jobs") + "?owner=" + url.QueryEscape(name),
 		LogURL:  path(c, "audit") + "?user=" + url.QueryEscape(name),
 	}
@@ -195,9 +198,11 @@ func (h *Handlers) saveUser(c *fiber.Ctx, f *form, name string) error {
 	if groups, changed := f.Words("groups", now.Groups); changed {
 		u.Groups = &command.Names{Names: groups}
 	}
-	if u.MaxJobs, u.MaxBytes, err = readLimits(f, limitsOf(now.MaxJobs, now.MaxBytes)); err != nil {
+	changed, err := readLimits(f, limitsOf(now))
+	if err != nil {
 		return err
 	}
+	u.MaxJobs, u.MaxBytes, u.MaxRunSeconds, u.MaxCoreMs = changed.jobs, changed.bytes, changed.runSeconds, changed.coreMs
 
 	if err := accounts.CheckEmail(u.GetEmail()); err != nil {
 		return page.AtField("email", err)

@@ -152,7 +152,7 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 		f.Title, f.Reason = rows+" reached the time limit", ""
 		if j, err := v.Jobs.Head(ctx, v.user, "", group.Job); err == nil { // else it was deleted meanwhile
 			had := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
-			f.offer(setting.RunLimitField, "Time limit", had.String(), min(2*had, v.Definition.Duration.Max).String())
+			f.offer(setting.RunLimitField, "Time limit", had.String(), min(2*had, v.durations(v.Definition).Max).String())
 		}
 	case lacksMemory.MatchString(group.Reason):
 		f.Title, f.Reason = rows+" ran out of memory", ""

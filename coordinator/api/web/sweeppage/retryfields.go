@@ -168,6 +168,11 @@ func (r *retrying) resourceFields(chosen *sweeps.RetryVersion) (all []retryField
 	return all
 }
 
+// durations returns the default and the longest run limit that the rows can have with a version of their code.
+func (v *sweepView) durations(d *definition.Definition) definition.DurationRange {
+	return v.Jobs.Durations(v.Record.Owner, d, v.Settings()[setting.SiteField])
+}
+
 func (r *retrying) settingFields(chosen *sweeps.RetryVersion) (all []retryField) {
 	for _, s := range setting.All {
 		if !sweeps.RetryChanges(s.Field) || page.IsSignedSetting(r.Definition, s.Field) {
@@ -178,9 +183,9 @@ func (r *retrying) settingFields(chosen *sweeps.RetryVersion) (all []retryField)
 		switch s.Field {
 		case setting.RunLimitField:
 			usual, defaults := r.defaults(func(v *definition.Definition) (string, bool) {
-				return v.Duration.Default.String(), true
+				return r.durations(v).Default.String(), true
 			})
-			f.About += " At most " + chosen.Duration.Max.Text() + defaults
+			f.About += " At most " + r.durations(chosen.Definition).Max.Text() + defaults
 			f.Empty = cmp.Or(f.Empty, usual)
 		case setting.MoreMemoryField:
 			f.Choices = []choice{

@@ -157,9 +157,9 @@ func (f *retryForm) readSettings() {
 			continue
 		}
 		if field.Name == setting.RunLimitField {
-			text = cmp.Or(text, f.version.Duration.Default.String())
+			text = cmp.Or(text, f.durations(f.version.Definition).Default.String())
 		}
-		s, typed, most := setting.Find(field.Name), new(setting.Values), f.version.Duration.Max
+		s, typed, most := setting.Find(field.Name), new(setting.Values), f.durations(f.version.Definition).Max
 		if err := s.SetTyped(typed, text); err != nil {
 			f.refuse(field.Name, page.ForBrowser(err.Error()))
 		} else if typed.RunLimit != nil && *typed.RunLimit > int64(most.Std().Seconds()) {

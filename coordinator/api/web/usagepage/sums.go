@@ -40,6 +40,7 @@ type usagePage struct {
 	Chart        *chart
 	Heading      string // of the names
 	Rows         []row
+	Monthly      string // what is left of the user's core hours; may be empty
 	Budgets      []budgetRow
 	MayChange    bool // budgets
 	Method       string
@@ -64,6 +65,12 @@ type row struct {
 
 func (v view) address(root string) string {
 	return root + "/usage?" + url.Values{"of": {v.Of}, "from": {v.From}, "to": {v.To}, "by": {v.By}}.Encode()
+}
+
+// isOfAuthor reports whether the view has the totals that the user gets as an author. They cannot be split.
+func (v view) isOfAuthor(r usage.Rights) bool {
+	code, isCode := strings.CutPrefix(v.Of, "code:")
+	return isCode && !r.All && slices.Contains(r.Codes, code)
 }
 
 // query returns the same question for the JSON API.
@@ -108,6 +115,9 @@ func (h *Handlers) getUsage(c *fiber.Ctx) error {
 	if err := readQuery(c, map[string]*string{"of": &v.Of, "from": &v.From, "to": &v.To, "by": &v.By}); err != nil {
 		return err
 	}
+	if v.isOfAuthor(rights) {
+		v.By = "code"
+	}
 	err = h.sendUsage(c, v, rights)
 	mistake, isAtField := errors.AsType[*command.FieldError](err)
 	if !isAtField {
@@ -146,11 +156,14 @@ func (h *Handlers) sendUsage(c *fiber.Ctx, v view, rights usage.Rights) error {
 	asked.By = []string{"month", v.By}
 	p := &usagePage{
 		view: v, Root: page.Root(c), CSVURL: page.Root(c) + userapi.APIPrefix + "/usage/csv?" + asked.Values().Encode(),
-		Choices: choices(rights, v.Of), Counted: report.Of, Notes: report.Notes, Total: page.NewUse(usage.View(&report.Total)),
+		Choices: choices(rights, v.Of), Counted: report.Of, Notes: report.Notes, Total: page.NewUse(report.Total.View()),
 		Heading: strings.ToUpper(v.By[:1]) + v.By[1:], MayChange: h.usage.MayChangeBudgets(user) == nil,
 		Method: usagetext.Method,
 	}
 	for _, tab := range []string{"group", "code", "site", "user"} {
+		if v.isOfAuthor(rights) && tab != p.By {
+			continue
+		}
 		v.By = tab
 		p.Tabs = append(p.Tabs, choice{v.address(p.Root), "By " + tab, tab == p.By})
 	}
@@ -169,6 +182,11 @@ func (h *Handlers) sendUsage(c *fiber.Ctx, v view, rights usage.Rights) error {
 		}
 	}
 	p.Chart = newChart(report.Rows, p.By, q.After, now)
+	for _, b := range h.usage.InForce(user) {
+		if b.Group == "" {
+			p.Monthly = page.Sentence(b.Text)
+		}
+	}
 	p.addBudgets(budgets, &q, h.usage.Now())
 	return h.send(c, "usage", "Usage", p)
 }
@@ -181,6 +199,9 @@ func choices(r usage.Rights, chosen string) (all []choice) {
 	}
 	for _, site := range r.Sites {
 		add("site:"+site, "site "+site)
+	}
+	for _, code := range r.Codes {
+		add("code:"+code, "code "+code)
 	}
 	if r.All {
 		add(everybody, "everybody")
@@ -195,7 +216,7 @@ func choices(r usage.Rights, chosen string) (all []choice) {
 func (h *Handlers) addRows(p *usagePage, rows []*usage.Row, rights usage.Rights) {
 	by, shown := usage.Dimensions[p.By], min(len(rows), maxRows)
 	for i, r := range rows[:shown] {
-		next := row{Name: r.Names[by], Class: colour(i), Use: page.NewUse(usage.View(&r.Use))}
+		next := row{Name: r.Names[by], Class: colour(i), Use: page.NewUse(r.View())}
 		if rights.All && p.Of == everybody && next.Name != "" {
 			next.URL = view{Of: p.By + ":" + next.Name, From: p.From, To: p.To, By: nextTab[p.By]}.address(p.Root)
 		}
@@ -205,11 +226,11 @@ func (h *Handlers) addRows(p *usagePage, rows []*usage.Row, rights usage.Rights)
 		p.Rows = append(p.Rows, next)
 	}
 	if others := rows[shown:]; len(others) > 0 {
-		var sum state.Sum
+		var sum usage.Totals
 		for _, r := range others {
-			sum.Add(&r.Use)
+			sum.Add(&r.Totals)
 		}
-		p.Rows = append(p.Rows, row{Name: othersText(len(others), p.By), Class: colour(shown), Use: page.NewUse(usage.View(&sum))})
+		p.Rows = append(p.Rows, row{Name: othersText(len(others), p.By), Class: colour(shown), Use: page.NewUse(sum.View())})
 	}
 }
 
