@@ -84,10 +84,11 @@ func (a *Accounts) UsersWithGrants() (users []*User) {
 
 // RaisesLimits reports whether a user would have a higher limit of jobs or of storage with the groups of a provider.
 func (a *Accounts) RaisesLimits(u *User, issuer string) bool {
-	jobs, bytes := greatestLimits(u.Name, u, a.Group)
-	newJobs, newBytes := greatestLimits(u.Name, u.Renewed(issuer), a.Group)
+	now := greatestLimits(u.Name, u, a.Group)
+	then := greatestLimits(u.Name, u.Renewed(issuer), a.Group)
 	isHigher := func(limit, than int64) bool { return than > 0 && (limit == 0 || limit > than) }
-	return isHigher(newJobs, jobs) || isHigher(newBytes, bytes)
+	return isHigher(then.jobs, now.jobs) || isHigher(then.bytes, now.bytes) ||
+		isHigher(then.runSeconds, now.runSeconds) || isHigher(then.coreMs, now.coreMs)
 }
 
 // TakesMembers reports whether a provider can put users into a group, which may be nil. The members of an application's

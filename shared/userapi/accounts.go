@@ -25,9 +25,12 @@ type User struct {
 	Removed  time.Time `json:"removed,omitzero"` // lists do not have such users
 	// ProviderGroups come from logins. The user is a member of those that have not lapsed, and of Groups.
 	ProviderGroups []ProviderGroup `json:"providerGroups,omitempty"`
+
+	MaxRunLimitSeconds int64   `json:"maxRunLimitSeconds,omitempty"` // the longest time limit of a job; as MaxJobs
+	MaxCoreHours       float64 `json:"maxCoreHours,omitempty"`       // in a calendar month in UTC; as MaxJobs
 }
 
-// NoLimit is a value of MaxJobs and MaxBytes.
+// NoLimit is a value of MaxJobs, MaxBytes, MaxRunLimitSeconds and MaxCoreHours.
 const NoLimit = -1
 
 // Account is the response to GET /api/v1/account: the caller, or with the parameter user another user. It has the
@@ -42,6 +45,8 @@ type Account struct {
 	PackageBytes    int64 `json:"packageBytes,omitempty"` // likewise, for their packages
 	// CoreSeconds is the number of cores times the run time of all jobs. It is halved at the end of each week.
 	CoreSeconds int64 `json:"coreSeconds"`
+	// Month is what the user has used of MaxCoreHours in this month. Absent: there is no such limit.
+	Month *Budget `json:"month,omitempty"`
 }
 
 // UserList is the response to GET /api/v1/users.
@@ -64,6 +69,9 @@ type SaveUser struct {
 	AddGroups *[]string `json:"addGroups,omitempty"`
 	// RemoveGroups are removed from them. A membership from a login provider stays.
 	RemoveGroups *[]string `json:"removeGroups,omitempty"`
+
+	MaxRunLimitSeconds *int64   `json:"maxRunLimitSeconds,omitempty"`
+	MaxCoreHours       *float64 `json:"maxCoreHours,omitempty"`
 }
 
 // UserInvitation is the response to POST /api/v1/users/<name>/invitation.
@@ -81,6 +89,10 @@ type Group struct {
 	MaxBytes int64     `json:"maxBytes,omitempty"` // of each member; as MaxJobs
 	Share    int       `json:"share"`              // of the cores of all sites, relative to other groups; 1 to 1000
 	Created  time.Time `json:"created"`
+
+	MaxRunLimitSeconds int64   `json:"maxRunLimitSeconds,omitempty"` // the longest time limit of a job; as MaxJobs
+	MaxCoreHours       float64 `json:"maxCoreHours,omitempty"`       // of each member in a calendar month in UTC; as MaxJobs
+	PublicResults      bool    `json:"publicResults,omitempty"`      // its members may make their results public
 }
 
 // GroupList is the response to GET /api/v1/groups.
@@ -100,6 +112,10 @@ type SaveGroup struct {
 	MaxJobs  *int64  `json:"maxJobs,omitempty"`
 	MaxBytes *int64  `json:"maxBytes,omitempty"`
 	Share    *int32  `json:"share,omitempty"`
+
+	MaxRunLimitSeconds *int64   `json:"maxRunLimitSeconds,omitempty"`
+	MaxCoreHours       *float64 `json:"maxCoreHours,omitempty"`
+	PublicResults      *bool    `json:"publicResults,omitempty"` // cannot be true for the group anonymous
 }
 
 // Token lets its holder act for a user.
