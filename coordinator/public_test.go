@@ -125,7 +125,8 @@ func (w *publicWorld) closedTexts(token string, jobs ...string) []string {
 	for _, r := range routes {
 		route := route{r.Method, r.Path}
 		isAboutJob := strings.Contains(r.Path, ":id") || strings.Contains(r.Path, ":local")
-		if r.Method != http.MethodGet || route.isStream() || !isAboutJob || strings.Contains(r.Path, "/uploads/") {
+		isSlow := route.isStream() || strings.Contains(r.Path, "png") // such images show what provsvg has
+		if r.Method != http.MethodGet || isSlow || !isAboutJob || strings.Contains(r.Path, "/uploads/") {
 			continue
 		}
 		for _, path := range (&privacy{World: w.World}).paths(route, about) {
@@ -290,7 +291,7 @@ func TestPublicResultOutlivesItsOwner(t *testing.T) {
 			w.change(job, "/destruction", "DESTRUCTION", time.Now().Add(time.Minute).UTC().Format(time.RFC3339))
 		}
 		w.wantError(w.alice().WithdrawPublic(ctx, w.earlier), "stays public in the history of job "+w.result)
-		w.sendJSON(http.MethodDelete, "/users/alice", "")
+		w.sendJSON(http.MethodPost, "/removals", `{"kind": "user", "name": "alice"}`)
 
 		time.Sleep(5 * time.Minute)
 		w.WaitPhase(w.earlier, "ARCHIVED")
@@ -304,7 +305,7 @@ func TestPublicResultOutlivesItsOwner(t *testing.T) {
 		w.wantError(w.client(coordtest.Bob).WithdrawPublic(ctx, w.result), "no right")
 		w.must(w.client(coordtest.Operator).WithdrawPublic(ctx, w.result))
 		w.Want(http.StatusUnauthorized, w.GetAs("", w.path(w.result)+"/results/answer"))
-		if left := time.Until(w.View(w.result).Destruction); left < 29*24*time.Hour || left > 30*24*time.Hour {
+		if left := time.Until(w.View(w.result).Destruction); left.Round(time.Hour) != 30*24*time.Hour {
 			w.T.Errorf("the files of the withdrawn result expire in %v, want 30 days", left)
 		}
 		w.Want(http.StatusGone, w.browse("/public/"+w.earlier))

@@ -144,7 +144,7 @@ func (s *Service) jobInput(
 	case err != nil:
 		return nil, err
 	}
-	if in := j.Definition.Input(name); in != nil && (ref.NamesInput() || !j.isResult(name)) {
+	if in := j.namedInput(ref, name); in != nil {
 		copies, err := s.reuseInput(p, declared, j, in.Name, member)
 		if err != nil {
 			return nil, err
@@ -163,6 +163,14 @@ func (s *Service) jobInput(
 		return s.awaitJob(j, declared, strings.TrimSuffix(name+"/"+member, "/"))
 	}
 	return s.resultInput(ctx, j, declared, name, member, lists)
+}
+
+// namedInput returns the input of the job that a reference with a name means, or nil if it means a result.
+func (j *Job) namedInput(ref definition.Reference, name string) *definition.Input {
+	if j.isResult(name) && !ref.NamesInput() {
+		return nil
+	}
+	return j.Definition.Input(name)
 }
 
 // isResult reports whether a name is that of a result, also if the job has no results yet.

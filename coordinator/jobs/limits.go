@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/coordinator/usage"
@@ -55,6 +56,9 @@ func (s *Service) checkRunLimit(owner string, d *definition.Definition, r Reques
 	whose := "for your account"
 	if owner == "" {
 		whose = "without a login"
+	}
+	if lapse := s.cfg.Guard.LapsedLimits(auth.OwnerOf(owner)); lapse != nil {
+		whose += ". Your limits were higher as a member of a group, but " + lapse.Error()
 	}
 
 	asked, ofAccount := orZero(r.RunLimit), s.AccountRunLimit(owner, d, wanted)

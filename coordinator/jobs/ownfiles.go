@@ -85,7 +85,7 @@ func (s *Service) OwnFileNotes(p auth.Principal, j *Job, all []*state.Attempt) (
 		until += " on " + state.Time(j.DestructionUs).Format("2006-01-02")
 	}
 
-	if j.Private != nil && j.opening != nil {
+	if j.Private != nil && j.opening != nil && !j.opening.allResults {
 		notes = append(notes, notPublicNote)
 	} else if j.Private != nil {
 		notes = append(notes, privateNote)

@@ -132,7 +132,7 @@ func (r *record) readInputs(v *state.View) error {
 		own = slices.Delete(own, i, i+1)
 		made := userapi.RecordInput{
 			Name: in.Name, FileName: cmp.Or(signed.FileName, in.FileName), SHA256: in.Sha256, Size: in.Size, URL: in.Url,
-			Stayed: in.Stayed, IsList: in.Folder != nil,
+			Stayed: in.Stayed, IsList: in.Folder != nil, Withheld: !r.job.MayOpen(in),
 		}
 		if in.Source == command.Input_URL {
 			r.addFetched(&made, n)
@@ -246,10 +246,11 @@ func (r *record) complete(v *state.View, before *record) error {
 		if err != nil {
 			return err
 		}
-		shared := slices.DeleteFunc(part.Files, r.job.Private.Has)
+		shared := slices.DeleteFunc(part.Files, r.job.Described().Private.Has)
 		files := make([]userapi.RecordFile, len(shared))
 		for i, f := range shared {
 			files[i] = userapi.RecordFile{Output: f.Output, Path: f.Path, SHA256: f.Sha256, Size: f.Size, ContentType: f.ContentType}
+			files[i].Withheld = r.job.Private.Has(f)
 		}
 		r.Results = append(r.Results, files)
 	}

@@ -171,6 +171,7 @@ type RecordFile struct {
 	SHA256      string `json:"sha256,omitempty"`
 	Size        int64  `json:"size"`
 	ContentType string `json:"contentType,omitempty"`
+	Withheld    bool   `json:"withheld,omitempty"` // it is a result of a public job, but is not public itself
 }
 
 // RecordInput is a file or a list of files that a job has used.
@@ -180,8 +181,9 @@ type RecordInput struct {
 	SHA256   string `json:"sha256,omitempty"` // empty if it is hidden or unknown
 	Size     int64  `json:"size"`
 	URL      string `json:"url,omitempty"`
-	Private  bool   `json:"private,omitempty"` // its URL needs a credential or a key, or the table has a key
-	Stayed   bool   `json:"stayed,omitempty"`  // the coordinators may not have it
+	Private  bool   `json:"private,omitempty"`  // its URL needs a credential or a key, or the table has a key
+	Stayed   bool   `json:"stayed,omitempty"`   // the coordinators may not have it
+	Withheld bool   `json:"withheld,omitempty"` // only its name and hash are public
 
 	Again bool `json:"again,omitempty"` // the line before has this input at the same place, and all its other fields
 

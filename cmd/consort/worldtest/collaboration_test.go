@@ -238,8 +238,7 @@ func (c *collaboration) checkOutsiders() {
 	c.logInTerminal("fay")
 	const cutout = "consort -q job submit cutout -f observation=m51 -p x=9 -p y=9"
 	own := c.ok("fay", cutout+" --wait")
-	draft := c.ok("fay", `curl -fsS -o /dev/null -w '%{redirect_url}' -H "Authorization: Bearer $(consort -q token add t)" \
-		-d observation=m51 -d x=99 -d y=99 $CONSORT_SERVER/rest/cutout`)
+	draft := c.ok("fay", cutout+" --draft")
 	c.provider.expel("fay")
 	c.provider.logIn("fay")
 	c.ok("fay", "consort job results get "+own+" -d kept; test -s kept/cutout.fits")

@@ -37,6 +37,27 @@ def test_chain(c):
         job["clean"]
 
 
+def test_public_result(c, monkeypatch, capsys):
+    allowed = {"publicResults": True}
+    operator = consort.connect(token=os.environ["CONSORT_OPERATOR_TOKEN"])
+    operator._connection.send("PATCH", "/api/v1/groups/users", lambda answer: answer.content, json=allowed)
+    first = c["periodogram"](series=SUNSPOTS, max_period=50)
+    job = c["fold"](series=first["cleaned"], period=11.0)
+
+    monkeypatch.setattr("builtins.input", lambda question: "n")
+    with pytest.raises(consort.ConsortError, match="not confirmed"):
+        job.make_public()
+    assert f"private file  consort:{first.id}/cleaned" in capsys.readouterr().err
+
+    identifier = job.make_public(author="A. Lovelace", files=f"consort:{first.id}/cleaned", yes=True)
+    assert identifier.endswith(f"/id/job/{job.id}")
+    assert f"PUBLIC FILE   consort:{first.id}/cleaned" in capsys.readouterr().err
+    with pytest.raises(consort.Refused, match="part of a public result"):
+        first.delete()
+    job.withdraw()
+    first.delete()
+
+
 def test_save_with_provenance(c):
     job = c["probe"]()
     name = f"{job.id}.prov.json"

@@ -147,6 +147,8 @@ func (e *Export) describeInput(en *entry, uploads map[string][]string) {
 	}
 
 	switch {
+	case in.Withheld:
+		en.lack = notPublic
 	case in.IsTable() && in.Private:
 		en.lack = withKeys
 	case in.Private:
@@ -193,7 +195,13 @@ func (e *Export) describeResult(en *entry, j *userapi.JobRecord, isLarge bool) {
 	if hasExpired(j, en.Output) {
 		en.lack = expired
 	}
+	if en.RecordFile.Withheld {
+		en.lack = notPublic
+	}
 }
+
+// notPublic is why a crate lacks some files of other people's public jobs.
+const notPublic = "files that their owners have not made public"
 
 // listCodes puts the files of the codes at the start of the list. Their places follow from what discloseProjects shows.
 func (e *Export) listCodes() error {

@@ -58,7 +58,7 @@ func (e *Export) surveyJob(step int, j *userapi.JobRecord) {
 	hasArchive := false // a site does not look into one
 	for _, f := range study.Manifest(j) {
 		hasArchive = hasArchive || slices.Contains([]string{".gz", ".tgz", ".bz2", ".zip", ".npz"}, project.Ending(f.Path))
-		if f.Size >= repeatedBytes && !hasExpired(j, f.Output) {
+		if f.Size >= repeatedBytes && !hasExpired(j, f.Output) && !f.Withheld {
 			e.isServed[f.SHA256] = true
 		}
 	}
