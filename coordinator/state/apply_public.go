@@ -111,7 +111,7 @@ func (t *tx) publishResult(c *command.PublishResult) *command.Result {
 			return refusal
 		}
 	}
-	details := fmt.Sprintf("by %s, with %d further files", r.Author, len(r.Files))
+	details := fmt.Sprintf("further files: %d", len(r.Files))
 	t.audit(&AuditEntry{Action: "make public", Kind: "job", Name: j.Id, User: j.Owner, Details: details})
 	return t.storeAccount(keyPublic(r.Job), r)
 }

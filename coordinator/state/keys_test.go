@@ -115,6 +115,8 @@ func TestKeys(t *testing.T) {
 		{"row", prefixRows(id).u32(258), "2a77" + idHex + "00000102"},
 		{"change of a row", keyRowChange(id, &SweepRow{Version: 1, Index: 258}), "2a63" + idHex + one + "00000102"},
 		{"reference of a sweep", keyReferenceOf(sweepHolder(id, heldInput), sum), "4873" + idHex + "69" + sum},
+		{"public result", keyPublic(id), "7b" + idHex},
+		{"public result of a sweep", prefixPublicSweep(id).raw(id), "7d" + idHex + idHex},
 		{"former job", keyFormerJob("a1"), "3c61310001"},
 		{"former file", keyFormerFile("a1"), "3d61310001"},
 		{"imported second", keyImportedSecond(1), "3e" + one},
