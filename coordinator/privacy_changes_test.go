@@ -100,6 +100,12 @@ var changes = map[route][]string{
 	{"POST", "/api/v1/jobs/:id/abort"}:  {""},
 	{"POST", "/api/v1/jobs/:id/repeat"}: {`{"values":{"password":null}}`},
 
+	{"POST", "/api/v1/jobs/:id/public/plan"}: {"{}"},
+	{"PUT", "/api/v1/jobs/:id/public"}:       {`{"confirmation":"guessed"}`},
+	{"DELETE", "/api/v1/jobs/:id/public"}:    {""},
+	{"POST", "/jobs/:id/public"}:             {"title=stolen", "confirm=guessed"},
+	{"POST", "/jobs/:id/withdraw"}:           {""},
+
 	{"POST", "/api/v1/sweeps"}: {
 		`{"name":"x","definition":"trial","each":[{"name":"data","text":"consort:JOB/answer"}]}`,
 		`{"name":"x","definition":"trial","each":[{"name":"data","text":"sweep:NAME:MARK-sweep/answer"}]}`,

@@ -341,6 +341,28 @@ func TestTwoPublicResultsShareAJob(t *testing.T) {
 	})
 }
 
+func TestOnlyConfirmedJobsArePublic(t *testing.T) {
+	withPublic(t, func(w *publicWorld) {
+		w.runPair()
+		last := w.submit("strict", "data", answerOf(w.result))
+		w.complete(last)
+		w.publish(last, userapi.MakePublic{})
+		w.submit("strict", "data", answerOf(w.earlier))
+		if uses := w.public("/provsap?DEPTH=ALL&DIRECTION=FORTH&ID=" + w.earlier); strings.Contains(uses, "redacted") {
+			w.T.Errorf("the public learns of a private job that uses a result, want nothing of it:\n%s", uses)
+		}
+
+		w.must(w.alice().WithdrawPublic(w.T.Context(), last))
+		w.PostAs(coordtest.Alice, w.path(w.result), http.StatusSeeOther, "ACTION", "DELETE")
+		if plan := w.publish(last, userapi.MakePublic{}); len(plan.Jobs) != 1 {
+			w.T.Errorf("the plan has %d jobs, want it to end at the deleted job", len(plan.Jobs))
+		}
+		w.Want(http.StatusUnauthorized, w.GetAs("", w.path(w.earlier)))
+		w.Want(http.StatusNotFound, w.browse("/public/"+w.earlier))
+		w.PostAs(coordtest.Alice, w.path(w.earlier), http.StatusSeeOther, "ACTION", "DELETE")
+	})
+}
+
 func TestPublicResultOfSweep(t *testing.T) {
 	withPublic(t, func(w *publicWorld) {
 		w.sweep(nights("z=first", "a=second"))

@@ -249,7 +249,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 
 	switch a {
 	case ReadDefinition:
-		return auditor || g.isListed(p, user, o)
+		return auditor || user.has(state.RoleAuthor+o.name) || g.isListed(p, user, o)
 	case ListJobs, ReadSites, ReadOwnAccount, ListDefinitions:
 		return allowed
 	case UseKeys: // a portal gets none, because the owner can put a key also into a job that the portal has made
@@ -377,7 +377,8 @@ func (u *account) isIn(groups []string) bool {
 }
 
 // isListed reports whether the access rule of a definition or site allows p. Without a rule, everybody may use it.
-// The author of a definition always may. Guests need a rule for most definitions.
+// The author of a definition may, unless an operator has set the rule: it can protect data, and a role does not lapse.
+// Guests need a rule for most definitions.
 func (g *Guard) isListed(p Principal, user *account, o Object) bool {
 	var rule *state.Access
 	switch o.kind {
@@ -389,7 +390,10 @@ func (g *Guard) isListed(p Principal, user *account, o Object) bool {
 	if rule == nil && p.Guest && o.kind == definitionObject {
 		return slices.Contains(g.cfg.GuestCodes, o.name)
 	}
-	if rule == nil || o.kind == definitionObject && user.has(state.RoleAuthor+o.name) {
+	if rule == nil {
+		return true
+	}
+	if o.kind == definitionObject && !rule.ByOperator && user.has(state.RoleAuthor+o.name) {
 		return true
 	}
 	if user == nil {

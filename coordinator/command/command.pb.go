@@ -10900,6 +10900,7 @@ type MarkHistory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	History       []string               `protobuf:"bytes,2,rep,name=history,proto3" json:"history,omitempty"` // jobs of the same owner
+	List          string                 `protobuf:"bytes,3,opt,name=list,proto3" json:"list,omitempty"`       // identifies the whole history, of which these jobs can be a part
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10948,6 +10949,13 @@ func (x *MarkHistory) GetHistory() []string {
 	return nil
 }
 
+func (x *MarkHistory) GetList() string {
+	if x != nil {
+		return x.List
+	}
+	return ""
+}
+
 // PublishResult makes a job public, with the jobs that MarkHistory has marked. It also changes a public result.
 type PublishResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10955,6 +10963,7 @@ type PublishResult struct {
 	Author        string                 `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
 	Title         string                 `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
 	Files         []string               `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"` // see the record PublicResult; it keeps those that it has
+	List          string                 `protobuf:"bytes,5,opt,name=list,proto3" json:"list,omitempty"`   // as in MarkHistory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11015,6 +11024,13 @@ func (x *PublishResult) GetFiles() []string {
 		return x.Files
 	}
 	return nil
+}
+
+func (x *PublishResult) GetList() string {
+	if x != nil {
+		return x.List
+	}
+	return ""
 }
 
 // WithdrawResult ends that.
@@ -14493,15 +14509,17 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"RevokeLink\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"9\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"M\n" +
 	"\vMarkHistory\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
-	"\ahistory\x18\x02 \x03(\tR\ahistory\"e\n" +
+	"\ahistory\x18\x02 \x03(\tR\ahistory\x12\x12\n" +
+	"\x04list\x18\x03 \x01(\tR\x04list\"y\n" +
 	"\rPublishResult\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x14\n" +
 	"\x05title\x18\x03 \x01(\tR\x05title\x12\x14\n" +
-	"\x05files\x18\x04 \x03(\tR\x05files\"\"\n" +
+	"\x05files\x18\x04 \x03(\tR\x05files\x12\x12\n" +
+	"\x04list\x18\x05 \x01(\tR\x04list\"\"\n" +
 	"\x0eWithdrawResult\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\"\xb1\x01\n" +
 	"\tSetClosed\x126\n" +

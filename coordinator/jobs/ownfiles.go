@@ -90,6 +90,11 @@ func (s *Service) OwnFileNotes(p auth.Principal, j *Job, all []*state.Attempt) (
 	} else if j.Private != nil {
 		notes = append(notes, privateNote)
 	}
+	if j.opening != nil {
+		if refusal := s.cfg.Guard.Allow(p.WithoutPublic(), auth.ReadJob, auth.Job(j.Job)); auth.IsLapsed(refusal) {
+			notes = append(notes, "you get only the public files, because "+refusal.Error())
+		}
+	}
 	for _, a := range all {
 		if dir := s.KeptIn(p, j, a); dir != "" {
 			notes = append(notes, fmt.Sprintf("the undelivered files of attempt %d are kept at %s %s; log in "+

@@ -236,11 +236,32 @@ func (t *traversal) followKnownUses(s step, f *seenFile, uses []state.ResultUse)
 }
 
 func (t *traversal) followUse(s step, f *seenFile, job, role string) error {
-	j, err := t.addJob(job, s.depth+1, byIndex)
+	j, err := t.addUser(s, job)
 	if err != nil || j == nil {
 		return err
 	}
 	return t.addUse(s, f, j, role)
+}
+
+// addUser is addJob for a job that has used the file of a step. The public gets no redacted node for such a job, because
+// these nodes would show how private work goes on.
+func (t *traversal) addUser(s step, job string) (*seenJob, error) {
+	source, _, isResult := makerOf(s.name)
+	if f := t.files[s.name]; !isResult && f != nil {
+		source = f.viaJob
+	}
+	origin, err := t.view.Job(source)
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return nil, err
+	}
+
+	if err == nil && t.service.cfg.Guard.IsOnlyPublic(t.caller, origin) {
+		user, err := t.view.JobOrDeleted(job)
+		if err != nil || !t.service.mayFind(t.caller, user) {
+			return nil, err
+		}
+	}
+	return t.addJob(job, s.depth+1, byIndex)
 }
 
 // addUse adds the relation of a job to a file that it used, and continues from the job.
@@ -269,7 +290,7 @@ func (t *traversal) followMemberUses(s step, f *seenFile) error {
 		if t.isFull {
 			return nil
 		}
-		j, err := t.addJob(u.Job, s.depth+1, byIndex)
+		j, err := t.addUser(s, u.Job)
 		if err != nil {
 			return err
 		}

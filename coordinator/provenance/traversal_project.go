@@ -79,7 +79,7 @@ func (t *traversal) followScripts(s step) error {
 			continue
 		}
 		followed[use.job.Id] = use.Access
-		j, err := t.addJob(use.job.Id, s.depth+1, byIndex)
+		j, err := t.addUser(s, use.job.Id)
 		if err != nil {
 			return err
 		}

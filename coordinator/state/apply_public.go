@@ -12,15 +12,18 @@ import (
 	"consort/shared/uws"
 )
 
-// A history can have more jobs than one command can change. So its jobs are first marked with the id of the result, in
-// Job.history_of. A mark counts only while the PublicResult with that id is public. One small command therefore shows
-// or hides all jobs at once. The history of an ended job does not change, so marks are never removed.
+// A history can have more jobs than one command can change. So its jobs are first marked, in Job.history_of, with the id
+// of the result and that of the list of jobs which the owner has confirmed. A mark counts only while a PublicResult with
+// both ids is public. One small command therefore shows or hides all jobs at once, and the marks of an earlier list need
+// not be removed.
 
 const (
 	// MaxPublicFiles is the greatest number of names in PublicResult.files.
 	MaxPublicFiles = 100
 	// maxMarks limits Job.history_of, so that a command can still write the job.
 	maxMarks = 1000
+	// maxListID is the greatest length of PublicResult.list.
+	maxListID = 32
 	// keptAfterWithdrawal is the least time, in seconds, for which the files of a withdrawn result stay.
 	keptAfterWithdrawal = 30 * 24 * 3600
 )
@@ -47,7 +50,8 @@ func (t *tx) publicResultOf(j *Job) *PublicResult {
 // publicResultOfSweep returns a result with which a row of a sweep is public, or nil.
 func (t *tx) publicResultOfSweep(sweep string) *PublicResult {
 	for _, k := range t.storedKeys(prefixPublicSweep(sweep), math.MaxInt) {
-		if r := t.publicResult(lastID(k)); r.IsPublic() {
+		list, _ := t.getBytes(k)
+		for _, r := range publicAmong([]string{lastID(k) + string(list)}, t.publicResult) {
 			return r
 		}
 	}
@@ -59,13 +63,17 @@ func (t *tx) markHistory(c *command.MarkHistory) *command.Result {
 	if result == nil || result.Deleted {
 		return refuseNoJob(c.Job)
 	}
+	if c.List == "" || len(c.List) > maxListID {
+		return refuse(command.Result_INVALID, "the id of the list is malformed")
+	}
 
+	mark := (&PublicResult{Job: c.Job, List: c.List}).Mark()
 	for _, id := range c.History {
 		j := t.job(id)
 		switch {
 		case j == nil || j.Deleted || j.Owner != result.Owner:
 			return refuseNoJob(id)
-		case slices.Contains(j.HistoryOf, c.Job):
+		case slices.Contains(j.HistoryOf, mark):
 			continue
 		case !isFinal(j):
 			return refuseJob(j, command.Result_ILLEGAL_PHASE, "job %s has not ended", id)
@@ -76,10 +84,10 @@ func (t *tx) markHistory(c *command.MarkHistory) *command.Result {
 			return new(command.Result)
 		}
 
-		j.HistoryOf = append(j.HistoryOf, c.Job)
+		j.HistoryOf = append(j.HistoryOf, mark)
 		t.put(keyJob(id), j) // without a new version or an event: users do not see this change
 		if j.Sweep != "" {
-			t.putIndex(prefixPublicSweep(j.Sweep).raw(c.Job))
+			t.putBytes(prefixPublicSweep(j.Sweep).raw(c.Job), []byte(c.List))
 		}
 	}
 	return &command.Result{Done: true}
@@ -96,7 +104,7 @@ func (t *tx) publishResult(c *command.PublishResult) *command.Result {
 		return refuse(command.Result_INVALID, "the author or the title is empty or too long")
 	}
 
-	r := &PublicResult{Job: c.Job, Author: c.Author, Title: c.Title, Files: c.Files, PublishedUs: t.now}
+	r := &PublicResult{Job: c.Job, Author: c.Author, Title: c.Title, Files: c.Files, List: c.List, PublishedUs: t.now}
 	if old := t.publicResult(c.Job); old != nil {
 		r.PublishedUs = old.PublishedUs
 		r.Files = slices.Concat(old.Files, c.Files)
@@ -107,7 +115,7 @@ func (t *tx) publishResult(c *command.PublishResult) *command.Result {
 	}
 
 	for _, id := range r.jobsWithFiles() {
-		if refusal := t.keepPublicFiles(id, c.Job); refusal != nil {
+		if refusal := t.keepPublicFiles(id, r.Mark()); refusal != nil {
 			return refusal
 		}
 	}
@@ -117,13 +125,13 @@ func (t *tx) publishResult(c *command.PublishResult) *command.Result {
 }
 
 // keepPublicFiles ends the expiry of a job in the history of a result.
-func (t *tx) keepPublicFiles(id, result string) *command.Result {
+func (t *tx) keepPublicFiles(id, mark string) *command.Result {
 	var j *Job
 	if ids.ValidJob(id) {
 		j = t.job(id)
 	}
 	switch {
-	case !isListed(j) || !slices.Contains(j.HistoryOf, result):
+	case !isListed(j) || !slices.Contains(j.HistoryOf, mark):
 		return refuse(command.Result_NOT_FOUND, "job %.40q is not in the result's history, or its files have expired", id)
 	case j.HasPublicFiles():
 		return nil
@@ -143,7 +151,8 @@ func (t *tx) withdrawResult(c *command.WithdrawResult) *command.Result {
 	}
 
 	t.audit(&AuditEntry{Action: "withdraw", Kind: "job", Name: r.Job, User: t.job(r.Job).GetOwner()})
-	stored := t.storeAccount(keyPublic(r.Job), &PublicResult{Job: r.Job, PublishedUs: r.PublishedUs, WithdrawnUs: t.now})
+	withdrawn := &PublicResult{Job: r.Job, List: r.List, PublishedUs: r.PublishedUs, WithdrawnUs: t.now}
+	stored := t.storeAccount(keyPublic(r.Job), withdrawn)
 	for _, id := range r.jobsWithFiles() {
 		t.releasePublicFiles(t.job(id))
 	}

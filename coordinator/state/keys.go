@@ -163,7 +163,7 @@ const (
 
 	// Public results; from level 15.
 	tagPublic      = '{' // { id                                             PublicResult
-	tagPublicSweep = '}' // } id:sweep id                                    the results in whose history it has rows
+	tagPublicSweep = '}' // } id:sweep id                                    results with rows of it; their PublicResult.list
 
 	// The first byte of a holder.
 	holderJob        = 'j'

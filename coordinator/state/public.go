@@ -4,10 +4,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"consort/shared/ids"
 )
 
 // IsPublic reports whether there is a result, and it is not withdrawn.
 func (r *PublicResult) IsPublic() bool { return r != nil && r.WithdrawnUs == 0 }
+
+// Mark returns what the jobs of the result's history have in Job.history_of.
+func (r *PublicResult) Mark() string { return r.GetJob() + r.GetList() }
+
+func jobOfMark(mark string) string { return mark[:ids.JobLen] }
 
 // FilesOf returns the NAME or NAME/PATH of the files of one job that the owner has named.
 func (r *PublicResult) FilesOf(job string) (names []string) {
@@ -45,15 +52,25 @@ func (a *Accounts) PublicResult(job string) *PublicResult {
 	return a.public[job]
 }
 
-// PublicResults returns those results of a Job.history_of that are public now.
-func (a *Accounts) PublicResults(historyOf []string) []*PublicResult {
-	return publicAmong(historyOf, a.PublicResult)
+// MarkedResults returns the results of a Job.history_of, also the withdrawn ones.
+func (a *Accounts) MarkedResults(marks []string) []*PublicResult {
+	return markedResults(marks, a.PublicResult)
 }
 
-func publicAmong(jobs []string, find func(job string) *PublicResult) []*PublicResult {
-	var results []*PublicResult
-	for _, job := range jobs {
-		results = append(results, find(job))
+// PublicResults returns those of them that are public now.
+func (a *Accounts) PublicResults(marks []string) []*PublicResult {
+	return publicAmong(marks, a.PublicResult)
+}
+
+func markedResults(marks []string, find func(job string) *PublicResult) (results []*PublicResult) {
+	for _, mark := range marks {
+		if r := find(jobOfMark(mark)); r.Mark() == mark {
+			results = append(results, r)
+		}
 	}
-	return slices.DeleteFunc(results, func(r *PublicResult) bool { return !r.IsPublic() })
+	return results
+}
+
+func publicAmong(marks []string, find func(job string) *PublicResult) []*PublicResult {
+	return slices.DeleteFunc(markedResults(marks, find), func(r *PublicResult) bool { return !r.IsPublic() })
 }

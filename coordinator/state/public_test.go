@@ -15,7 +15,7 @@ func withPublicLevel(t *testing.T) *testStore {
 }
 
 func publishJob(n int, files ...string) *command.PublishResult {
-	return &command.PublishResult{Job: jobID(n), Author: "Ada", Title: "Fit", Files: files}
+	return &command.PublishResult{Job: jobID(n), Author: "Ada", Title: "Fit", Files: files, List: "a"}
 }
 
 func (w *testStore) wantPublic(n int, want bool, when string) {
@@ -37,7 +37,7 @@ func TestRefusalsOfPublicResult(t *testing.T) {
 	w.ok(foreign)
 
 	mark := func(n int) *command.MarkHistory {
-		return &command.MarkHistory{Job: jobID(0), History: []string{jobID(n)}}
+		return &command.MarkHistory{Job: jobID(0), History: []string{jobID(n)}, List: "a"}
 	}
 	for _, c := range []struct {
 		want command.Result_Code
@@ -69,7 +69,7 @@ func TestLongHistoryBecomesPublicAtOnce(t *testing.T) {
 	const jobs = maxKeys/4 + 10
 	w := withPublicLevel(t)
 	w.completed(0)
-	mark := &command.MarkHistory{Job: jobID(0), History: []string{jobID(0)}}
+	mark := &command.MarkHistory{Job: jobID(0), History: []string{jobID(0)}, List: "a"}
 	for n := 1; n < jobs; n++ {
 		w.ok(createJob(n))
 		w.ok(&command.AbortJob{Id: jobID(n)})

@@ -527,7 +527,7 @@ type Job struct {
 	HeldInSlurm bool           `protobuf:"varint,902,opt,name=held_in_slurm,json=heldInSlurm,proto3" json:"held_in_slurm,omitempty"` // when its site last returned it; not for the rows of sweeps
 	GuestDraft  *GuestDraft    `protobuf:"bytes,1160,opt,name=guest_draft,json=guestDraft,proto3" json:"guest_draft,omitempty"`      // from level 15
 	// These are from level 15; see apply_public.go.
-	HistoryOf            []string `protobuf:"bytes,1220,rep,name=history_of,json=historyOf,proto3" json:"history_of,omitempty"`                                           // the jobs with which it is public, while their PublicResult is not withdrawn
+	HistoryOf            []string `protobuf:"bytes,1220,rep,name=history_of,json=historyOf,proto3" json:"history_of,omitempty"`                                           // the PublicResult.Mark of each result that was planned with it
 	PrivateDestructionUs *int64   `protobuf:"varint,1221,opt,name=private_destruction_us,json=privateDestructionUs,proto3,oneof" json:"private_destruction_us,omitempty"` // present while it has public files, and so no destruction_us
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
@@ -1095,7 +1095,7 @@ func (x *Job) GetPrivateDestructionUs() int64 {
 	return 0
 }
 
-// PublicResult is the decision of an owner to make a job public. It stays after its withdrawal, with only its times.
+// PublicResult is the decision of an owner to make a job public. After a withdrawal it lacks author, title and files.
 type PublicResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -1104,6 +1104,7 @@ type PublicResult struct {
 	Files         []string               `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"`                                 // that are public besides the job's results: JOB/NAME or JOB/NAME/PATH, sorted
 	PublishedUs   int64                  `protobuf:"varint,5,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"` // the first time
 	WithdrawnUs   int64                  `protobuf:"varint,6,opt,name=withdrawn_us,json=withdrawnUs,proto3" json:"withdrawn_us,omitempty"` // 0 while it is public
+	List          string                 `protobuf:"bytes,7,opt,name=list,proto3" json:"list,omitempty"`                                   // as in command.MarkHistory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1178,6 +1179,13 @@ func (x *PublicResult) GetWithdrawnUs() int64 {
 		return x.WithdrawnUs
 	}
 	return 0
+}
+
+func (x *PublicResult) GetList() string {
+	if x != nil {
+		return x.List
+	}
+	return ""
 }
 
 // GuestDraft marks a job of a guest that was never run; see apply_guestdrafts.go.
@@ -6307,14 +6315,15 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"history_of\x18\xc4\t \x03(\tR\thistoryOf\x12:\n" +
 	"\x16private_destruction_us\x18\xc5\t \x01(\x03H\x00R\x14privateDestructionUs\x88\x01\x01B\x19\n" +
-	"\x17_private_destruction_usJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\xaa\x01\n" +
+	"\x17_private_destruction_usJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\xbe\x01\n" +
 	"\fPublicResult\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x14\n" +
 	"\x05title\x18\x03 \x01(\tR\x05title\x12\x14\n" +
 	"\x05files\x18\x04 \x03(\tR\x05files\x12!\n" +
 	"\fpublished_us\x18\x05 \x01(\x03R\vpublishedUs\x12!\n" +
-	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\"R\n" +
+	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12\x12\n" +
+	"\x04list\x18\a \x01(\tR\x04list\"R\n" +
 	"\n" +
 	"GuestDraft\x12\x1d\n" +
 	"\n" +

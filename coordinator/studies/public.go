@@ -2,9 +2,12 @@ package studies
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/coordinator/auth"
@@ -35,23 +38,30 @@ func (s *Service) MakePublic(
 		return nil, ErrUnconfirmed
 	}
 
+	list := listID(planned.history.Jobs)
 	for part := range slices.Chunk(planned.history.Jobs, marksAtOnce) {
-		if err := s.markHistory(ctx, p, id, part); err != nil {
+		if err := s.markHistory(ctx, p, &command.MarkHistory{Job: id, History: part, List: list}); err != nil {
 			return nil, err
 		}
 	}
 	result := planned.visitor.Rehearsal.Result
-	body := &command.PublishResult{Job: id, Author: result.Author, Title: result.Title, Files: result.Files}
+	body := &command.PublishResult{Job: id, Author: result.Author, Title: result.Title, Files: result.Files, List: list}
 	if _, err := command.Do(ctx, s.Log, p.Command(body)); err != nil {
 		return nil, err
 	}
 	return s.PublicResult(ctx, id)
 }
 
+// listID is the same for the same jobs.
+func listID(jobs []string) string {
+	sum := sha256.Sum256([]byte(strings.Join(slices.Sorted(slices.Values(jobs)), "")))
+	return hex.EncodeToString(sum[:8])
+}
+
 // markHistory is not part of the request's one action, which is to publish: a marked job is as private as before.
-func (s *Service) markHistory(ctx context.Context, p auth.Principal, id string, jobs []string) error {
+func (s *Service) markHistory(ctx context.Context, p auth.Principal, body *command.MarkHistory) error {
 	for {
-		result, err := command.Do(command.WithoutOnce(ctx), s.Log, p.Command(&command.MarkHistory{Job: id, History: jobs}))
+		result, err := command.Do(command.WithoutOnce(ctx), s.Log, p.Command(body))
 		if err != nil || result.Done {
 			return err
 		}
@@ -112,12 +122,15 @@ func (s *Service) PublicRecordOf(ctx context.Context, id string) ([]userapi.Publ
 	if err := s.Log.WaitRead(ctx); err != nil {
 		return nil, err
 	}
-	results := []string{id}
+	var records []*state.PublicResult
+	if own := s.Accounts.PublicResult(id); own != nil {
+		records = append(records, own)
+	}
 	err := s.State.View(func(v *state.View) error {
 		j, err := v.Job(id)
-		for _, result := range j.GetHistoryOf() {
-			if result != id {
-				results = append(results, result)
+		for _, r := range s.Accounts.MarkedResults(j.GetHistoryOf()) {
+			if r.Job != id {
+				records = append(records, r)
 			}
 		}
 		return err
@@ -127,11 +140,7 @@ func (s *Service) PublicRecordOf(ctx context.Context, id string) ([]userapi.Publ
 	}
 
 	var views []userapi.PublicResult
-	for _, result := range results {
-		record := s.Accounts.PublicResult(result)
-		if record == nil {
-			continue
-		}
+	for _, record := range records {
 		view, err := s.viewOfPublic(record)
 		if err != nil {
 			return nil, err

@@ -19,6 +19,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/meter"
+	"consort/shared/siteapi"
 	"consort/shared/study"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -244,6 +245,12 @@ func factsOf(j *jobs.Job) (facts []string) {
 	for _, note := range j.Notes() {
 		facts = append(facts, "note: "+note)
 	}
+	for _, l := range j.Logs() {
+		if l.Name == siteapi.LogProvenance {
+			facts = append(facts, fmt.Sprintf("PUBLIC in the provenance: all that the code has written into %s (%d bytes); "+
+				"read it with: consort prov export %s", siteapi.ProvenanceFile, l.Size, j.Id))
+		}
+	}
 	return facts
 }
 
@@ -346,8 +353,8 @@ func (plan *publicPlan) addNotes(owner string) error {
 
 	plan.Notes = []string{
 		"Everybody can also see the provenance of these jobs: your user name " + cmp.Or(owner, "anonymous") + ", times, " +
-			"sites and nodes, the descriptions of the codes, what the codes have recorded about their own steps, and " +
-			"the names, sizes and hashes of the inputs and outputs. Secrets and the keys in URLs stay hidden.",
+			"sites and nodes, the descriptions of the codes, and the names, sizes and hashes of the inputs and outputs. " +
+			"Secrets and the keys in URLs stay hidden.",
 		"Jobs with public files do not expire, and stay if your account is removed. None of these jobs can be deleted " +
 			"until the result is withdrawn.",
 	}

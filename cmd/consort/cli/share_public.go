@@ -17,7 +17,7 @@ func (f shareFlags) checkPublic(cmd *cobra.Command, args []string) error {
 	publishes := f.public && !f.stop
 	for _, flag := range []string{"author", "title", "file"} {
 		if cmd.Flags().Changed(flag) && !publishes {
-			return usageError(cmd, "--"+flag+" is only for making a job public: add --public, without --stop")
+			return usageError(cmd, "--%s is only for making a job public: add --public, without --stop", flag)
 		}
 	}
 	if f.public && (f.link || f.namesReaders()) {

@@ -27,7 +27,7 @@ func TestPublicResultOfScripts(t *testing.T) {
 		reader.ok("consort job results get "+job+" -d got --provenance; cat got/*.json got/*/size.txt", "reduce.sh", "raw.txt",
 			"!"+plantedKey)
 		reader.ok("consort prov show "+job+"; consort prov verify "+job, "reduced.txt", "!"+plantedKey)
-		reader.ok("consort prov export --format rocrate --depth all --data --yes --to all.zip " + job + " &&\n" +
+		reader.ok("consort prov export --format rocrate --depth all --data --yes --to all.zip "+job+" &&\n"+
 			" python3 -m zipfile -e all.zip all; ! grep -rs "+plantedKey+" .", "have not made public", "!not consistent")
 	}
 

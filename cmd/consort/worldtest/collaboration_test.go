@@ -239,6 +239,7 @@ func (c *collaboration) checkOutsiders() {
 	const cutout = "consort -q job submit cutout -f observation=m51 -p x=9 -p y=9"
 	own := c.ok("fay", cutout+" --wait")
 	draft := c.ok("fay", cutout+" --draft")
+	c.ok("operator", "consort user set fay --role author:cutout")
 	c.provider.expel("fay")
 	c.provider.logIn("fay")
 	c.ok("fay", "consort job results get "+own+" -d kept; test -s kept/cutout.fits")
