@@ -221,7 +221,7 @@ func TestPublicFilesInOtherJobs(t *testing.T) {
 		upload := w.View(w.result).Inputs[1]
 		for _, file := range []userapi.StudyFile{wanted, {Job: w.result, SHA256: upload.SHA256, Size: upload.Size}} {
 			body := fmt.Sprintf(`{"files": [{"job": %q, "sha256": %q, "size": %d}]}`, file.Job, file.SHA256, file.Size)
-			for token, status := range map[string]int{coordtest.Alice: http.StatusOK, coordtest.Bob: http.StatusNotFound} {
+			for token, status := range map[string]int{coordtest.Alice: http.StatusOK, coordtest.Bob: http.StatusNotFound, "": http.StatusNotFound} {
 				w.Want(status, w.Do(coordtest.Request{
 					Method: http.MethodPost, Path: "/api/v1/provenance/study/files", Token: token, Type: "application/json",
 					Body: strings.NewReader(body),
@@ -300,7 +300,8 @@ func TestPublicResultOutlivesItsOwner(t *testing.T) {
 		landing := w.Want(http.StatusSeeOther, w.browse("/id/job/"+w.result)).Header.Get("Location")
 		w.WantWords(w.Want(http.StatusOK, w.browse(landing)).Text(), "A. Ångström; B. Baade (2000). Crab.", "@misc", w.earlier)
 		w.WantWords(w.Want(http.StatusOK, w.browse("/public/"+w.earlier)).Text(), "A step of a public result")
-		w.WantWords(w.Want(http.StatusSeeOther, w.GetAs("", "/id/job/"+w.result)).Header.Get("Location"), "/provsap?")
+		record := w.Want(http.StatusSeeOther, w.GetAs("", "/id/job/"+w.result)).Header.Get("Location")
+		w.WantWords(w.public(record), `"fed:publicAuthor":"A. Ångström; B. Baade"`, "reduce")
 
 		w.wantError(w.client(coordtest.Bob).WithdrawPublic(ctx, w.result), "no right")
 		w.must(w.client(coordtest.Operator).WithdrawPublic(ctx, w.result))
@@ -373,8 +374,14 @@ func TestPublicResultOfSweep(t *testing.T) {
 		}
 		w.complete(merged)
 
-		if plan := w.publish(merged, userapi.MakePublic{}); len(plan.Jobs) != 3 {
-			w.T.Errorf("the plan has %d jobs, want the result and both rows", len(plan.Jobs))
+		plan := w.publish(merged, userapi.MakePublic{})
+		if plan.JobCount != 3 || len(plan.Jobs) != 2 {
+			w.T.Fatalf("the plan has %d jobs in %d entries, want 3 jobs, with one entry for both rows", plan.JobCount, len(plan.Jobs))
+		}
+		w.WantWords(strings.Join(plan.Jobs[1].Facts, "\n"), "number = 1\n", "private file consort:JOB/answer\n",
+			"job "+rows[0]+": label: nights z; text = text first")
+		if page := w.browse("/public/" + merged).Text(); !strings.Contains(page, "sweep nights") || strings.Contains(page, "/sweeps/") {
+			w.T.Errorf("want the rows as one step, without a link to the private sweep; got %s", page)
 		}
 		w.WantWords(w.public("/provsap?DEPTH=ALL&ID="+merged), rows[0]+".r.answer", "text first", "text second")
 		w.wantSame("the closed files", w.closedTexts(coordtest.Bob, merged, rows[0]))

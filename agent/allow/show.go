@@ -145,8 +145,8 @@ func requests(d *definition.Definition, hidden []string) []string {
 					"run it as a command",
 					in.Name))
 			} else if source == definition.FromID {
-				all = append(all, fmt.Sprintf("the input %s, which the site downloads from %s; fetch.urls in your "+
-					"policy must allow that URL", in.Name, in.URL))
+				all = append(all, fmt.Sprintf("the input %s, which the site gets from %s; fetch.urls or a [[data]] "+
+					"table in your policy must have that URL", in.Name, in.URL))
 			}
 		}
 	}

@@ -109,6 +109,12 @@ func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits fa
 		Definition:  newDefinitionFacts(job.Definition, job.Digest),
 	}
 	addStatus(facts, job)
+	for _, r := range s.cfg.Guard.PublicResults(stored.caller, job.Job) {
+		if r.Job == job.Id {
+			facts.PublicAuthor = r.Author
+			facts.PublicTitle = r.Title
+		}
+	}
 	addParameters(facts, job)
 	addInputs(facts, job)
 	addProject(facts, stored.project)

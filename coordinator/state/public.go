@@ -1,7 +1,9 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -50,6 +52,16 @@ func (a *Accounts) PublicResult(job string) *PublicResult {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	return a.public[job]
+}
+
+// AllPublicResults returns the results that are public now, the newest first.
+func (a *Accounts) AllPublicResults() []*PublicResult {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	all := slices.SortedFunc(maps.Values(a.public), func(x, y *PublicResult) int {
+		return cmp.Compare(y.PublishedUs, x.PublishedUs)
+	})
+	return slices.DeleteFunc(all, func(r *PublicResult) bool { return !r.IsPublic() })
 }
 
 // MarkedResults returns the results of a Job.history_of, also the withdrawn ones.

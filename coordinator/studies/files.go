@@ -3,6 +3,7 @@ package studies
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -34,8 +35,9 @@ func (s *Service) AllowFiles(ctx context.Context, p auth.Principal, files []user
 	if len(files) > userapi.MaxStudyFiles {
 		return fmt.Errorf("%w: ask for at most %d files", command.ErrInvalid, userapi.MaxStudyFiles)
 	}
-	if err := s.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
-		return err
+	needsLogin := s.Guard.Allow(p, auth.ListJobs, auth.Cluster) // unless all files are public
+	if needsLogin != nil && len(files) == 0 {
+		return needsLogin
 	}
 	if err := s.Log.WaitRead(ctx); err != nil {
 		return err
@@ -56,6 +58,9 @@ func (s *Service) AllowFiles(ctx context.Context, p auth.Principal, files []user
 			}
 			return err
 		})
+		if needsLogin != nil && errors.Is(err, command.ErrNotFound) {
+			return needsLogin
+		}
 		if err == nil && len(wanted) > 0 {
 			err = s.takeOthers(ctx, p, j, wanted)
 		}

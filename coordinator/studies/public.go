@@ -10,10 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/prov"
 	"consort/shared/study"
 	"consort/shared/userapi"
@@ -97,6 +100,29 @@ func (s *Service) PublicResult(ctx context.Context, id string) (*userapi.PublicR
 	return s.viewOfPublic(record)
 }
 
+// ListPublic returns the public results of p, or all for those who may list all jobs. They have no URL.
+func (s *Service) ListPublic(ctx context.Context, p auth.Principal) ([]userapi.PublicResult, error) {
+	if err := s.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
+		return nil, err
+	}
+	if err := s.Log.WaitRead(ctx); err != nil {
+		return nil, err
+	}
+
+	records := s.Accounts.AllPublicResults()
+	err := s.State.View(func(v *state.View) error {
+		records = slices.DeleteFunc(records, func(r *state.PublicResult) bool {
+			j, err := v.Job(r.Job) // it can be withdrawn and deleted just now
+			return err != nil || !s.Jobs.ReadsSources(p, j)
+		})
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.viewsOfPublic(ctx, records)
+}
+
 // PublicResultsOf returns the results with which a job is public, its own result first. Everybody may know them.
 func (s *Service) PublicResultsOf(ctx context.Context, id string) ([]userapi.PublicResult, error) {
 	all, err := s.PublicRecordOf(ctx, id)
@@ -138,11 +164,17 @@ func (s *Service) PublicRecordOf(ctx context.Context, id string) ([]userapi.Publ
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return nil, err
 	}
+	return s.viewsOfPublic(ctx, records)
+}
 
-	var views []userapi.PublicResult
+func (s *Service) viewsOfPublic(ctx context.Context, records []*state.PublicResult) ([]userapi.PublicResult, error) {
+	views := []userapi.PublicResult{}
 	for _, record := range records {
 		view, err := s.viewOfPublic(record)
 		if err != nil {
+			return nil, err
+		}
+		if err := meter.From(ctx).Take(lineMemory + 4*(len(view.BibTeX)+proto.Size(record))); err != nil {
 			return nil, err
 		}
 		views = append(views, *view)

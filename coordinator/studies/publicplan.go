@@ -40,7 +40,8 @@ type publicPlan struct {
 	service        *Service
 	owner, visitor auth.Principal
 	history        *provenance.History
-	projectFiles   map[string]bool // that an earlier job of the plan lists
+	projectFiles   map[string]bool   // that an earlier job of the plan lists
+	sweeps         map[string]string // by job; "" unless it is a row
 }
 
 // PlanPublic returns all that becomes visible if p makes a job public. The result has no URL.
@@ -69,6 +70,7 @@ func (s *Service) planPublic(ctx context.Context, p auth.Principal, id string, r
 	}
 
 	plan := &publicPlan{service: s, owner: p, visitor: auth.Visitor(), projectFiles: map[string]bool{}}
+	plan.sweeps = map[string]string{}
 	plan.Result = *view
 	plan.owner.Publishes = true
 	if plan.history, err = s.Provenance.OwnHistory(ctx, p, id); err != nil {
@@ -90,7 +92,12 @@ func (s *Service) planPublic(ctx context.Context, p auth.Principal, id string, r
 	if err := plan.addNotes(j.Owner); err != nil {
 		return nil, err
 	}
-	return plan, plan.seal()
+	if err := plan.seal(); err != nil {
+		return nil, err
+	}
+	plan.JobCount = len(plan.Jobs)
+	plan.Jobs = joinRows(plan.Jobs, plan.sweeps)
+	return plan, nil
 }
 
 // publishable returns a job that p can make public.
@@ -175,7 +182,8 @@ func (plan *publicPlan) addJob(ctx context.Context, id string) error {
 		return err
 	}
 
-	job := userapi.PublicJob{ID: id, Title: plan.titleOf(seen), Facts: factsOf(seen)}
+	code := plan.service.Jobs.ShownName(seen.Job.Definition, seen.DefinitionVersion) + " " + seen.DefinitionVersion
+	job := userapi.PublicJob{ID: id, Title: "Job " + id, Code: code, Facts: factsOf(seen)}
 	job.Files = slices.Concat(files, uploadsOf(seen), logsOf(seen, own))
 	err = plan.service.Provenance.ProjectFiles(ctx, plan.visitor, seen, func(project *provenance.Project) error {
 		job.Facts = append(job.Facts, plan.factsOfProject(project)...)
@@ -185,6 +193,7 @@ func (plan *publicPlan) addJob(ctx context.Context, id string) error {
 		return err
 	}
 	plan.Jobs = append(plan.Jobs, job)
+	plan.sweeps[id] = own.Sweep
 	return meter.From(ctx).Take(memoryOf(&job))
 }
 
@@ -211,18 +220,13 @@ func checkOnServer(seen *jobs.Job) error {
 	return nil
 }
 
-func (plan *publicPlan) titleOf(j *jobs.Job) string {
-	title := plan.service.Jobs.ShownName(j.Job.Definition, j.DefinitionVersion) + " " + j.DefinitionVersion
-	if j.Site != "" {
-		title += " at " + j.Site
-	}
-	if label := cmp.Or(j.Label, j.Row); label != "" {
-		title += fmt.Sprintf(", labelled %q", label)
-	}
-	return title
-}
-
 func factsOf(j *jobs.Job) (facts []string) {
+	if label := cmp.Or(j.Label, j.Row); label != "" {
+		facts = append(facts, "label: "+label)
+	}
+	if j.Site != "" {
+		facts = append(facts, "site: "+j.Site)
+	}
 	asked := j.Asked()
 	if asked.Command != "" {
 		facts = append(facts, "command: "+asked.Command)
@@ -248,7 +252,7 @@ func factsOf(j *jobs.Job) (facts []string) {
 	for _, l := range j.Logs() {
 		if l.Name == siteapi.LogProvenance {
 			facts = append(facts, fmt.Sprintf("PUBLIC in the provenance: all that the code has written into %s (%d bytes); "+
-				"read it with: consort prov export %s", siteapi.ProvenanceFile, l.Size, j.Id))
+				"read it with consort prov export", siteapi.ProvenanceFile, l.Size))
 		}
 	}
 	return facts
@@ -365,10 +369,9 @@ func (plan *publicPlan) addNotes(owner string) error {
 	return err
 }
 
-// seal sets the confirmation. The date is left out, so that a request can be repeated after it has succeeded.
+// seal sets the confirmation. It leaves out the citation, which the owner can correct in the request that confirms.
 func (plan *publicPlan) seal() error {
-	result := plan.Result
-	shown := []any{result.Author, result.Title, result.Files, plan.Jobs}
+	shown := []any{plan.Result.Files, plan.Jobs}
 	hash := sha256.New()
 	if err := json.NewEncoder(hash).Encode(shown); err != nil {
 		return err

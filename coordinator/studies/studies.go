@@ -9,7 +9,7 @@
 //	keep.go    keeps these files longer
 //	graph.go   the steps in pictures and trees
 //	deletion.go the later steps that lose their history by a deletion
-//	public.go  makes a job public with its history; publicplan.go lists what that shows
+//	public.go  makes a job public with its history; publicplan.go and publicrows.go list what that shows
 package studies
 
 import (
@@ -47,12 +47,18 @@ type Service struct {
 	WallClock   func() time.Time
 }
 
-// Open finds all that is behind a job or a sweep, as far as p may read it.
+// Open finds all that is behind a job or a sweep, as far as p may read it. It is for people, so the public rows of a
+// sweep are one step, even if p may not read that sweep.
 func (s *Service) Open(ctx context.Context, p auth.Principal, id string) (*Study, error) {
-	return s.OpenAll(ctx, p, userapi.StudyOf(id))
+	w := s.newStudy(p)
+	w.joinsPublicRows = true
+	if err := w.addRoot(ctx, id); err != nil {
+		return nil, err
+	}
+	return w, w.walk(ctx)
 }
 
-// OpenAll is Open for a query.
+// OpenAll is Open for a query. All sweeps among its steps can be read, as a crate requires.
 func (s *Service) OpenAll(ctx context.Context, p auth.Principal, q userapi.StudyQuery) (*Study, error) {
 	if len(q.IDs) > userapi.MaxStudyIDs {
 		return nil, fmt.Errorf("%w: name at most %d jobs or sweeps", command.ErrInvalid, userapi.MaxStudyIDs)

@@ -49,6 +49,8 @@ type Study struct {
 	sent    map[string]sentFile // by SHA-256
 	use     usage.Footprint
 
+	joinsPublicRows bool // see Service.Open
+
 	addresses, hidden, counted map[string]bool // counted has jobs whose use is summed, and hashes of inputs
 	expired, imported, staying int
 	lacksSource                bool  // one of hidden has made an input
@@ -64,6 +66,8 @@ type step struct {
 	groups   []*group // by the grouper's numbers
 	before   []*step  // that it uses
 	isPlaced bool
+
+	isSweepPrivate bool // only the rows of this step are public, so Step.Rows stays 0
 }
 
 type member struct {
@@ -199,6 +203,10 @@ func (w *Study) add(v *state.View, r *record) error {
 		} else if sweep.IsVisible() && w.Guard.Allow(w.caller, auth.ReadJob, auth.Sweep(sweep)) == nil {
 			s = w.stepOf(sweep.Id)
 			s.Sweep = sweep.Name
+		} else if sweep.IsVisible() && w.joinsPublicRows && r.job.IsOnlyPublic() {
+			s = w.stepOf(sweep.Id)
+			s.Sweep = sweep.Name // as in the label of the job
+			s.isSweepPrivate = true
 		}
 	}
 	if s == nil {
@@ -326,7 +334,7 @@ func (w *Study) addCode(r *record, reserve reserveFunc) error {
 
 // findMissing names the rows of a sweep that the study lacks, those that have not completed first.
 func (w *Study) findMissing(ctx context.Context, s *step) error {
-	if s.Sweep == "" {
+	if s.Sweep == "" || s.isSweepPrivate {
 		return nil
 	}
 	defer meter.From(ctx).Scope()()

@@ -223,6 +223,8 @@ func (b *builder) addJob() {
 	l.addText(uwsTerm("jobId"), job.ID)
 	l.addText(nameFormerID, job.FormerID)
 	l.addText(uwsTerm("runId"), job.Label)
+	l.addText(fedTerm("publicAuthor"), job.PublicAuthor)
+	l.addText(fedTerm("publicTitle"), job.PublicTitle)
 	l.addTime(uwsTerm("creationTime"), job.Created)
 	l.addTime(fedTerm("queuedAt"), job.Queued)
 	l.addTime(uwsTerm("quote"), job.Quote)

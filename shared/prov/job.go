@@ -45,6 +45,9 @@ type Job struct {
 	// FormerID is the id of an imported job in the system that it comes from. RanElsewhere means that it has ended there.
 	FormerID     string `json:"former_id,omitempty"`
 	RanElsewhere bool   `json:"ran_elsewhere,omitempty"`
+	// PublicAuthor and PublicTitle are what the owner of a public result has confirmed for its citation.
+	PublicAuthor string `json:"public_author,omitempty"`
+	PublicTitle  string `json:"public_title,omitempty"`
 	// Replaces is the job in whose place this one was created, and ReplacedBy the job that has taken its place.
 	Replaces   string `json:"replaces,omitempty"`
 	ReplacedBy string `json:"replaced_by,omitempty"`

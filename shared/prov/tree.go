@@ -176,6 +176,9 @@ func (t *tree) drawEntity(b branch, label string, id QName, depth int) {
 	if n := t.relations.memberCounts[id]; n > 0 {
 		about = append(about, fmt.Sprintf("%d files", n))
 	}
+	if attrText(st, voprovTerm("comment")) == UnhashedNote {
+		about = append(about, "a directory, not hashed")
+	}
 	t.writeLine(b.first, label, name, strings.Join(about, ", "), shownID)
 
 	children := append(t.invalidationNotes(id), t.origins(id, depth)...)

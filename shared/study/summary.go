@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"consort/shared/userapi"
@@ -70,13 +71,15 @@ func Lines(study *userapi.Study, s *userapi.Step) (lines []Line) {
 			add("command", code.Command)
 		}
 	}
-	if s.Sweep != "" {
+	if s.Rows > 0 {
 		add("rows", fmt.Sprintf("%d of %d", s.Rows-s.Unused, s.Rows))
 		missing := strings.Join(s.Missing, ", ")
 		if more := s.Unused - len(s.Missing); more > 0 && missing != "" {
 			missing += fmt.Sprintf(" and %d more", more)
 		}
 		add("missing", missing)
+	} else if s.Sweep != "" && s.Part == 0 { // the sweep is private, and only these rows are public
+		add("rows", strconv.Itoa(s.Jobs))
 	}
 	if s.Part > 0 {
 		add("part", fmt.Sprintf("%d, with %s; later rows of this sweep depend on earlier ones", s.Part, Count(s.Jobs, "row")))

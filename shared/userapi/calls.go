@@ -170,8 +170,9 @@ func (c *Client) FindID(ctx context.Context, text string) (string, error) {
 	return c.findPrefix(ctx, prefix)
 }
 
-// jobAddress finds the id in the address of a job, or of a part of it, in a browser, UWS or the JSON API.
-var jobAddress = lazyregexp.New(`^[^?#]*?/(?:rest/[^/]+|vo/[^/]+/async|jobs)/([jJ][0-9A-Za-z]+)(?:[/?#]|$)`)
+// jobAddress finds the id in the address of a job, or of a part of it, in a browser, UWS or the JSON API, and in its
+// identifier.
+var jobAddress = lazyregexp.New(`^[^?#]*?/(?:rest/[^/]+|vo/[^/]+/async|jobs|public|id/job)/([jJ][0-9A-Za-z]+)(?:[/?#]|$)`)
 
 // findPrefix searches the jobs that the user can list, which are all for operators, and those that are shared with the
 // user.

@@ -42,20 +42,22 @@ type MakePublic struct {
 // PublicPlan is all that becomes visible if a job is made public.
 type PublicPlan struct {
 	Result PublicResult `json:"result"`
-	// Jobs has the job itself, and then the earlier jobs of its owner.
-	Jobs []PublicJob `json:"jobs"`
+	// Jobs has the job itself, and then the earlier jobs of its owner. The jobs of a sweep share one entry.
+	Jobs     []PublicJob `json:"jobs"`
+	JobCount int         `json:"jobCount"`
 	// Notes says in sentences what else is visible, what stays hidden, and what is kept.
 	Notes []string `json:"notes"`
-	// Confirmation changes whenever the plan does.
+	// Confirmation changes whenever the jobs or the files do.
 	Confirmation string `json:"confirmation"`
 }
 
-// PublicJob is what the public sees of one job.
+// PublicJob is what the public sees of one job, or of the jobs of a sweep.
 type PublicJob struct {
-	ID string `json:"id"`
-	// Title has the job's code, site and label.
+	ID    string `json:"id"` // of the job or the sweep
 	Title string `json:"title"`
-	// Facts has a line for each value, input and note, and for the files that a script has read.
+	Code  string `json:"code"`
+	// Facts has a line for each value, input and note, and for the files that a script has read. For a sweep, it has
+	// what all jobs share, also their private files, and then a line for each job.
 	Facts []string `json:"facts,omitempty"`
 	// Files has the job's outputs, uploaded inputs and logs, except those that can contain a secret.
 	Files []PublicFile `json:"files,omitempty"`
@@ -67,6 +69,18 @@ type PublicFile struct {
 	Size      int64  `json:"size"`
 	// Public means that everybody can download the file.
 	Public bool `json:"public"`
+}
+
+// PublicResults is the response to GET /api/v1/public-results.
+type PublicResults struct {
+	Results []PublicResult `json:"results"` // the newest first
+}
+
+// PublicResults returns the public results of the user; for operators and auditors, those of all users.
+func (c *Client) PublicResults(ctx context.Context) ([]PublicResult, error) {
+	list := new(PublicResults)
+	err := c.getJSON(ctx, "/public-results", nil, list)
+	return list.Results, err
 }
 
 // PlanPublic returns what would become visible. It changes nothing.

@@ -96,6 +96,8 @@ type Job struct {
 	ReasonCode string `json:"reasonCode,omitempty"`
 	// one for each note: input, doubt, used-site, removed or ""; absent if no note has a code
 	NoteCodes []string `json:"noteCodes,omitempty"`
+	// Public is the identifier of a public result that the job is, or in whose history it is.
+	Public string `json:"public,omitempty"`
 	// LacksPrivate is true if some outputs are not shared with you, because they are hidden, can contain a secret, or
 	// are not public.
 	LacksPrivate bool `json:"lacksPrivate,omitempty"`

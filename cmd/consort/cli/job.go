@@ -63,19 +63,27 @@ func (a *App) findJob(ctx context.Context, c *userapi.Client, text string) (*use
 
 func (a *App) jobListCommand() *cobra.Command {
 	var (
-		f     jobFilter
-		limit int
+		f      jobFilter
+		limit  int
+		public bool
 	)
 	cmd := listCommand("List jobs, newest first",
 		`List jobs, newest first. Archived jobs, whose files were deleted, are listed only with --phase ARCHIVED.`,
 		`  consort job ls
   consort job ls --phase QUEUED --phase EXECUTING
   consort job ls --shared
+  consort job ls --public
   consort job ls --definition fit.py
   consort job ls --label 'night-*' -p clip=2 --input lc.csv --after 7d
   consort job ls --search "m31 survey"
   consort job ls --definition periodogram --after 2026-01-01 --limit 0 -o json`,
 		func(cmd *cobra.Command, _ []string) error {
+			if public && (f.isSet() || cmd.Flags().Changed("limit")) {
+				return usageError(cmd, "--public lists all public results, and takes no filter or limit")
+			}
+			if public {
+				return a.withClient(a.listPublic)(cmd, nil)
+			}
 			q, err := f.parse(cmd)
 			if err != nil {
 				return err
@@ -88,6 +96,7 @@ func (a *App) jobListCommand() *cobra.Command {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	a.addFilterFlags(cmd, &f)
 	cmd.Flags().Var(flagvalue.Whole(&limit, 50), "limit", "maximum number of jobs; 0 lists all")
+	cmd.Flags().BoolVar(&public, "public", false, "list the public results instead")
 	return cmd
 }
 
@@ -256,6 +265,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"not at", strings.Join(j.AvoidSites, ", ")},
 		{"directory", lastAttempt(j).Directory},
 		{"results of", j.ReusedFrom},
+		{"public result", j.Public},
 		{"former id", j.FormerID},
 		{"former batch job", j.FormerBatchID},
 		{"sweep", j.Sweep},

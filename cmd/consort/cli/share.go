@@ -132,7 +132,7 @@ func (a *App) share(ctx context.Context, c *userapi.Client, job string, f shareF
 	done.Job = job
 	switch {
 	case f.stop:
-		err = stopSharing(ctx, c, job, f)
+		err = a.stopSharing(ctx, c, job, f)
 	case f.namesReaders():
 		if err = c.ChangeSharing(ctx, job, userapi.ChangeSharing{AddUsers: f.users, AddGroups: f.groups}); err == nil {
 			a.notify("Job %s is shared.", job)
@@ -148,13 +148,13 @@ func (a *App) share(ctx context.Context, c *userapi.Client, job string, f shareF
 	return done, err
 }
 
-func stopSharing(ctx context.Context, c *userapi.Client, job string, f shareFlags) error {
+func (a *App) stopSharing(ctx context.Context, c *userapi.Client, job string, f shareFlags) error {
 	sharing, err := c.Sharing(ctx, job)
 	if err != nil {
 		return err
 	}
 	if f.public {
-		return c.WithdrawPublic(ctx, job)
+		return a.withdraw(ctx, c, job, sharing)
 	}
 	stopsAll := !f.namesReaders() && !f.link
 	if stopsAll {

@@ -43,6 +43,8 @@ func (a *App) makePublic(ctx context.Context, c *userapi.Client, job string, r u
 	}
 
 	r.Confirmation = plan.Confirmation
+	r.Author = plan.Result.Author
+	r.Title = plan.Result.Title
 	result, err := c.MakePublic(ctx, job, r)
 	if err != nil {
 		return err
@@ -57,11 +59,10 @@ func (a *App) makePublic(ctx context.Context, c *userapi.Client, job string, r u
 
 // describePlan prints to standard error, because scripts take the standard output for the identifier.
 func (a *App) describePlan(plan *userapi.PublicPlan) {
-	lines := []string{"Everybody will see this citation, and " + study.Count(len(plan.Jobs), "job") + ":"}
+	lines := []string{"Everybody will see this citation, and " + study.Count(plan.JobCount, "job") + ":"}
 	lines = append(lines, "  "+plan.Result.Citation)
-	hasPrivate := false
 	for _, job := range plan.Jobs {
-		lines = append(lines, "", "Job "+job.ID+": "+job.Title)
+		lines = append(lines, "", job.Title+": "+job.Code)
 		for _, fact := range job.Facts {
 			lines = append(lines, "  "+fact)
 		}
@@ -69,7 +70,6 @@ func (a *App) describePlan(plan *userapi.PublicPlan) {
 			kind := "PUBLIC FILE "
 			if !f.Public {
 				kind = "private file"
-				hasPrivate = true
 			}
 			lines = append(lines, fmt.Sprintf("  %s  %s (%s)", kind, f.Reference, config.Size(f.Size).Decimal()))
 		}
@@ -77,11 +77,31 @@ func (a *App) describePlan(plan *userapi.PublicPlan) {
 
 	lines = append(lines, "")
 	lines = append(lines, plan.Notes...)
-	if hasPrivate {
-		lines = append(lines, "To make a private file public too, add it with --file.")
-	}
+	lines = append(lines, "To make a private file public too, add it with --file.")
 	for i := range lines {
 		lines[i] = safeLine(lines[i])
 	}
 	fmt.Fprintln(a.Err, strings.Join(lines, "\n"))
+}
+
+func (a *App) withdraw(ctx context.Context, c *userapi.Client, job string, sharing *userapi.Sharing) error {
+	if err := c.WithdrawPublic(ctx, job); err != nil {
+		return err
+	}
+	if len(sharing.Public) == 0 {
+		a.notify("Job %s was not public.", job)
+	} else {
+		a.notify("The result is withdrawn. Its identifier leads to a page that says so: %s", sharing.Public[0].Identifier)
+	}
+	return nil
+}
+
+func (a *App) listPublic(ctx context.Context, c *userapi.Client, _ []string) error {
+	results, err := c.PublicResults(ctx)
+	if err != nil {
+		return err
+	}
+	return printList(a, results, []string{"JOB", "PUBLIC SINCE (UTC)", "AUTHOR", "TITLE"}, func(r userapi.PublicResult) []string {
+		return []string{r.Job, timeText(r.Published), r.Author, r.Title}
+	})
 }

@@ -20,6 +20,8 @@ func TestPublicResultOfScripts(t *testing.T) {
 
 	f.alice.ok("echo y | "+share+job+" --title Size", "/id/job/"+job)
 	f.alice.ok("consort job share "+job, "public", "/id/job/"+job)
+	f.alice.ok("consort job ls --public; consort job get "+job, "Size", "public result")
+	f.bob.ok("consort job ls --public", "!"+job)
 	f.alice.want(1, "consort job share --stop "+job, "still public")
 	f.alice.want(1, "consort job rm --yes "+job, "--stop --public")
 
@@ -31,6 +33,6 @@ func TestPublicResultOfScripts(t *testing.T) {
 			" python3 -m zipfile -e all.zip all; ! grep -rs "+plantedKey+" .", "have not made public", "!not consistent")
 	}
 
-	f.alice.ok("consort job share --stop --public "+job, "is not shared")
+	f.alice.ok("consort job share --stop --public "+job, "is withdrawn")
 	f.bob.want(1, "consort job get "+job)
 }

@@ -99,6 +99,8 @@ func followCollaborationPage(w *keycloakWorld, provider loginProvider) {
 	direct := "astcrop " + c.archive + "/m51.fits --hdu=0 --mode=img --center=258,258 --width=101 --quiet -o direct.fits"
 	c.ok("public", direct+`; test "$(aststatistics direct.fits --median)" = "$(cat result/median.txt)"
 		astfits out/cutout.fits --hdu=0 --datasum >a; astfits direct.fits --hdu=1 --datasum >b; cmp a b`)
+	c.ok("public", "consort prov show $(cat identifier); consort prov export --format rocrate --depth all --yes "+
+		"--to public.zip $(cat identifier); grep -q ro-crate-metadata public.zip")
 	c.checkOutsiders()
 }
 

@@ -79,6 +79,7 @@ func (c *contract) useJobs() userapi.Job {
 	plan := parse[userapi.PublicPlan](c.T, c.call(200, "POST "+job+"/public/plan", `{"title":"A trial"}`))
 	c.call(200, "PUT "+job+"/public", `{"title":"A trial","confirmation":"`+plan.Confirmation+`"}`)
 	c.call(200, "GET "+job+"/public", "")
+	c.call(200, "GET /public-results", "")
 	c.call(204, "DELETE "+job+"/public", "")
 
 	events := c.follow("?job="+id, "")

@@ -150,6 +150,9 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)
 	view.Progress = userapi.Progress(h.Jobs.Progress(request.Principal(c), j.Job))
 	view.LacksPrivate = j.Private != nil
+	if view.Public, err = h.publicIdentifier(c, j); err != nil {
+		return view, err
+	}
 	if j.Failure != nil && len(attempts) > 0 {
 		view.NodeNotice = h.Sites.NodeNotice(attempts[len(attempts)-1])
 	}

@@ -5,11 +5,14 @@ import (
 
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
+	"consort/coordinator/jobs"
 	"consort/shared/userapi"
 )
 
 func (h *Handlers) publicRoutes() []*route.Route {
 	return []*route.Route{
+		route.New("GET /public-results", "listPublic", h.listPublic, "List your public results").
+			Note("Operators and auditors get those of all users.").Gives(userapi.PublicResults{}),
 		route.New("POST /jobs/:id/public/plan", "planPublic", h.planPublic, "List what becomes visible if a job is "+
 			"made public").Note("It changes nothing.").Takes(userapi.MakePublic{}).Gives(userapi.PublicPlan{}),
 		route.New("PUT /jobs/:id/public", "makePublic", h.makePublic, "Make a job public, with its history").
@@ -19,6 +22,29 @@ func (h *Handlers) publicRoutes() []*route.Route {
 			Note("It needs no login, and also answers for a withdrawn result.").Gives(userapi.PublicResult{}),
 		route.New("DELETE /jobs/:id/public", "withdrawPublic", h.withdrawPublic, "Withdraw a public result").GivesNothing(),
 	}
+}
+
+func (h *Handlers) listPublic(c *fiber.Ctx) error {
+	results, err := h.Studies.ListPublic(request.Context(c), request.Principal(c))
+	if err != nil {
+		return err
+	}
+	for i := range results {
+		results[i].URL = request.PublicURL(c, results[i].Job)
+	}
+	return c.JSON(userapi.PublicResults{Results: results})
+}
+
+// publicIdentifier returns userapi.Job.Public.
+func (h *Handlers) publicIdentifier(c *fiber.Ctx, j *jobs.Job) (string, error) {
+	if len(j.HistoryOf) == 0 {
+		return "", nil
+	}
+	results, err := h.Studies.PublicResultsOf(request.Context(c), j.Id)
+	if err != nil || len(results) == 0 {
+		return "", err
+	}
+	return results[0].Identifier, nil
 }
 
 func readMakePublic(c *fiber.Ctx) (id string, r userapi.MakePublic, err error) {

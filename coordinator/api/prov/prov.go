@@ -210,14 +210,14 @@ func (h *Handlers) redirectIdentifier(c *fiber.Ctx) error {
 	}
 
 	c.Vary(fiber.HeaderAccept)
-	if node.Prefix == "job" && page.WantsHTML(c) {
-		results, err := h.Studies.PublicRecordOf(request.Context(c), node.Local)
-		if err != nil {
+	var results []userapi.PublicResult
+	if node.Prefix == "job" {
+		if results, err = h.Studies.PublicRecordOf(request.Context(c), node.Local); err != nil {
 			return err
 		}
-		if len(results) > 0 {
-			return response.SeeOther(c, request.PublicURL(c, node.Local))
-		}
+	}
+	if len(results) > 0 && page.WantsHTML(c) {
+		return response.SeeOther(c, request.PublicURL(c, node.Local))
 	}
 
 	format, err := provformat.Negotiate(c.Get(fiber.HeaderAccept))
@@ -231,7 +231,11 @@ func (h *Handlers) redirectIdentifier(c *fiber.Ctx) error {
 	if format.Name == provformat.ROCrate && found.Job == "" {
 		return httperror.BadRequest("only jobs have an " + provformat.ROCrate)
 	}
-	return response.SeeOther(c, provformat.NodeURL(request.Base(c), node, format.Name))
+	address := provformat.NodeURL(request.Base(c), node, format.Name)
+	if len(results) > 0 && format.Name != provformat.ROCrate { // the identifier in a paper stands for the whole history
+		address += "&DEPTH=ALL"
+	}
+	return response.SeeOther(c, address)
 }
 
 // getVocabulary answers with the definitions of our own terms.

@@ -51,6 +51,7 @@ def test_public_result(c, monkeypatch, capsys):
 
     identifier = job.make_public(author="A. Lovelace", files=f"consort:{first.id}/cleaned", yes=True)
     assert identifier.endswith(f"/id/job/{job.id}")
+    assert c.job(identifier).id == job.id
     assert f"PUBLIC FILE   consort:{first.id}/cleaned" in capsys.readouterr().err
     with pytest.raises(consort.Refused, match="part of a public result"):
         first.delete()

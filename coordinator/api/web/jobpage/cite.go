@@ -34,6 +34,9 @@ func stepViews(root string, s *userapi.Study) (all []stepView) {
 		if titles[step.ID] = view.Title; step.Sweep != "" {
 			view.URL = root + request.EscapePath("sweeps", step.ID)
 		}
+		if step.Sweep != "" && step.Rows == 0 { // only some of its jobs are public
+			view.URL = ""
+		}
 		for _, use := range step.Uses {
 			view.Lines = append(view.Lines, study.Line{Topic: "input", Text: use.Input + " from the " + cmp.Or(titles[use.Step], "sweep below")})
 		}

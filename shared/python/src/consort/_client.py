@@ -103,8 +103,8 @@ class Client:
         return _script.run(self, _command.request(command, options))
 
     def job(self, job: str) -> Job:
-        """Return a job by its id, or by the address of its page."""
-        address = re.search(r"/(?:jobs|rest/[^/]+|vo/[^/]+/async)/(j[0-9a-z]+)(?:[/?#]|$)", job.strip())
+        """Return a job by its id, its identifier, or the address of its page."""
+        address = re.search(r"/(?:jobs|public|id/job|rest/[^/]+|vo/[^/]+/async)/(j[0-9a-z]+)(?:[/?#]|$)", job.strip())
         return self._watched(Job(self, self._connection.get(path("jobs", address[1] if address else job.strip()))))
 
     def sweep(self, name: str) -> Sweep:

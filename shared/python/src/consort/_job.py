@@ -83,7 +83,7 @@ class Job(Task):
     def make_public(
         self, *, author: str = "", title: str = "", files: str | Iterable[str] = (), yes: bool = False
     ) -> str:
-        """Make the job public with its history, and return its identifier. This lists what becomes visible, and asks."""
+        """List what becomes visible and ask, then make the job public with its history. Return its identifier."""
         self.wait()
         request = {"author": author, "title": title, "files": [files] if isinstance(files, str) else list(files)}
         return make_public(self._connection, self._path("public"), request, yes)

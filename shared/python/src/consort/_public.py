@@ -19,14 +19,15 @@ def make_public(connection: Connection, target: str, request: Json, is_confirmed
     if not is_confirmed and not _ask():
         raise ConsortError("not confirmed, so nothing was made public; in a script, pass yes=True")
 
-    confirmed = {**request, "confirmation": plan["confirmation"]}
+    shown = {"author": plan["result"]["author"], "title": plan["result"]["title"]}
+    confirmed = {**request, **shown, "confirmation": plan["confirmation"]}
     return str(connection.send("PUT", target, read_json, json=confirmed)["identifier"])
 
 
 def _describe(plan: Json) -> str:
     lines = ["Everybody will see this citation, and the jobs below:", "  " + plan["result"]["citation"]]
     for job in plan["jobs"]:
-        lines += ["", f"Job {job['id']}: {job['title']}"]
+        lines += ["", f"{job['title']}: {job['code']}"]
         lines += ["  " + fact for fact in job.get("facts", [])]
         for file in job.get("files", []):
             kind = "PUBLIC FILE " if file["public"] else "private file"
