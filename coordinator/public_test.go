@@ -237,7 +237,9 @@ func TestPlanOfPublicResult(t *testing.T) {
 		ofBob := coordtest.JobID(w.CreateAs(coordtest.Bob, "strict", "text", "of bob", "PHASE", "RUN"))
 		w.complete(ofBob)
 		w.must(w.client(coordtest.Bob).ChangeSharing(ctx, ofBob, userapi.ChangeSharing{AddUsers: []string{"alice"}}))
-		w.earlier = w.runWithUpload(closed, map[string]string{"text": "reduce", "password": "hunter2", "data": answerOf(ofBob)})
+		w.earlier = w.runWithUpload(closed, map[string]string{
+			"text": "reduce", "password": "hunter2", "data": answerOf(ofBob), "RUNID": "of https://archive.example/a?token=hunter2",
+		})
 		w.result = w.runWithUpload("public ", map[string]string{"text": "fit", "data": answerOf(w.earlier), "RUNID": "Crab"})
 
 		_, err := w.client(coordtest.Bob).PlanPublic(ctx, ofBob, userapi.MakePublic{})
@@ -273,8 +275,10 @@ func TestPlanOfPublicResult(t *testing.T) {
 		w.publish(w.result, userapi.MakePublic{})
 		history := w.public("/provsap?DEPTH=ALL&ID=" + url.QueryEscape(plan.Result.Identifier))
 		w.WantWords(history, w.earlier, "reduce", coordtest.MainOutput(closed+"answer").SHA256(), "redacted")
+		page := w.browse("/public/" + w.result).Text()
+		w.WantWords(page, "that you may not read, are left out")
 		for _, hidden := range []string{"hunter2", ofBob, "of bob"} {
-			if strings.Contains(history+fmt.Sprint(plan), hidden) {
+			if strings.Contains(history+page+w.public("/api/v1/jobs/"+w.earlier)+fmt.Sprint(plan), hidden) {
 				w.T.Errorf("the public history or its plan has %q, want that hidden", hidden)
 			}
 		}
@@ -366,7 +370,9 @@ func TestOnlyConfirmedJobsArePublic(t *testing.T) {
 
 func TestPublicResultOfSweep(t *testing.T) {
 	withPublic(t, func(w *publicWorld) {
-		w.sweep(nights("z=first", "a=second"))
+		sweep := nights("z=first", "a=second")
+		sweep.Settings = userapi.Fields{"RUNID": {"survey"}}
+		w.sweep(sweep)
 		merged := w.submit("merge", "parts", "sweep:nights/answer")
 		rows := w.rowJobs("nights")
 		for _, job := range rows {
@@ -378,8 +384,8 @@ func TestPublicResultOfSweep(t *testing.T) {
 		if plan.JobCount != 3 || len(plan.Jobs) != 2 {
 			w.T.Fatalf("the plan has %d jobs in %d entries, want 3 jobs, with one entry for both rows", plan.JobCount, len(plan.Jobs))
 		}
-		w.WantWords(strings.Join(plan.Jobs[1].Facts, "\n"), "number = 1\n", "private file consort:JOB/answer\n",
-			"job "+rows[0]+": label: nights z; text = text first")
+		w.WantWords(strings.Join(plan.Jobs[1].Facts, "\n"), "sweep: nights\n", "label: survey\n", "number = 1\n",
+			"private file consort:JOB/answer\n", "job "+rows[0]+": row: z; text = text first")
 		if page := w.browse("/public/" + merged).Text(); !strings.Contains(page, "sweep nights") || strings.Contains(page, "/sweeps/") {
 			w.T.Errorf("want the rows as one step, without a link to the private sweep; got %s", page)
 		}

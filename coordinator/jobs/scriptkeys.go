@@ -16,19 +16,20 @@ import (
 
 // A script has no inputs for its URLs. Their keys are in its command and in the values of its rows, and so in labels, in
 // the names of rows, and in messages that name rows. This file hides these keys from callers without auth.UseKeys.
-// It also hides keys in the names of input files, which the jobs of published codes can have too.
+// It also hides keys in labels and in the names of input files, which the jobs of published codes can have too.
 
 func (s *Service) readsKeys(p auth.Principal, o auth.Object) bool {
 	return s.cfg.Guard.Allow(p, auth.UseKeys, o) == nil
 }
 
-// mayQuoteScript reports whether a job runs a script, or may have the name of a script's row in its texts.
+// mayQuoteScript reports whether a job runs a script, has a key in its label, or may have the name of a script's row in
+// its texts.
 func mayQuoteScript(v *state.View, j *state.Job) bool {
 	if ids.IsScript(j.Definition) || j.Waiting || j.FailedBy != "" {
 		return true
 	}
 	if !study.HasKeys(j.Row) {
-		return false
+		return study.HasKeys(j.Label)
 	}
 
 	sweep, err := v.Sweep(j.Sweep)

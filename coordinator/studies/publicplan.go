@@ -165,11 +165,15 @@ func checkCredit(field, text string) error {
 func (plan *publicPlan) addJob(ctx context.Context, id string) error {
 	var seen, own *jobs.Job
 	var files []userapi.PublicFile
+	var facts []string
 	err := plan.service.State.View(func(v *state.View) (err error) {
 		if seen, err = plan.service.readJob(v, plan.visitor, id); err != nil {
 			return err
 		}
 		if own, err = plan.service.readJob(v, plan.owner, id); err != nil {
+			return err
+		}
+		if facts, err = factsOfSweep(v, own); err != nil {
 			return err
 		}
 		files, err = outputsOf(v, seen)
@@ -183,7 +187,7 @@ func (plan *publicPlan) addJob(ctx context.Context, id string) error {
 	}
 
 	code := plan.service.Jobs.ShownName(seen.Job.Definition, seen.DefinitionVersion) + " " + seen.DefinitionVersion
-	job := userapi.PublicJob{ID: id, Title: "Job " + id, Code: code, Facts: factsOf(seen)}
+	job := userapi.PublicJob{ID: id, Title: "Job " + id, Code: code, Facts: append(facts, factsOf(seen)...)}
 	job.Files = slices.Concat(files, uploadsOf(seen), logsOf(seen, own))
 	err = plan.service.Provenance.ProjectFiles(ctx, plan.visitor, seen, func(project *provenance.Project) error {
 		job.Facts = append(job.Facts, plan.factsOfProject(project)...)
@@ -220,9 +224,27 @@ func checkOnServer(seen *jobs.Job) error {
 	return nil
 }
 
+// factsOfSweep names the sweep of a row, as the page of the result does.
+func factsOfSweep(v *state.View, j *jobs.Job) ([]string, error) {
+	if j.Sweep == "" {
+		return nil, nil
+	}
+	sweep, err := v.Sweep(j.Sweep)
+	if errors.Is(err, state.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []string{"sweep: " + sweep.Name}, nil
+}
+
 func factsOf(j *jobs.Job) (facts []string) {
-	if label := cmp.Or(j.Label, j.Row); label != "" {
-		facts = append(facts, "label: "+label)
+	if j.Row != "" {
+		facts = append(facts, "row: "+j.Row)
+	}
+	if j.Label != "" {
+		facts = append(facts, "label: "+j.Label)
 	}
 	if j.Site != "" {
 		facts = append(facts, "site: "+j.Site)
@@ -358,7 +380,8 @@ func (plan *publicPlan) addNotes(owner string) error {
 	plan.Notes = []string{
 		"Everybody can also see the provenance of these jobs: your user name " + cmp.Or(owner, "anonymous") + ", times, " +
 			"sites and nodes, the descriptions of the codes, and the names, sizes and hashes of the inputs and outputs. " +
-			"Secrets and the keys in URLs stay hidden.",
+			"Secrets stay hidden, and so does each key in a URL that this list does not show. Everybody can read the " +
+			"files of a published code that has no access rule.",
 		"Jobs with public files do not expire, and stay if your account is removed. None of these jobs can be deleted " +
 			"until the result is withdrawn.",
 	}

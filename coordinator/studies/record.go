@@ -72,6 +72,9 @@ func (s *Service) read(v *state.View, p auth.Principal, id string) (*record, err
 		}
 		r.ReusedFrom = r.ran.Id
 	}
+	if original := r.ran.Hidden.ReusedFrom; original != "" {
+		r.hidden = append(r.hidden, original)
+	}
 	if r.code, err = v.Definition(j.Job.Definition, j.DefinitionVersion); err != nil {
 		return nil, err
 	}

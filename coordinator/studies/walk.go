@@ -205,7 +205,7 @@ func (w *Study) add(v *state.View, r *record) error {
 			s.Sweep = sweep.Name
 		} else if sweep.IsVisible() && w.joinsPublicRows && r.job.IsOnlyPublic() {
 			s = w.stepOf(sweep.Id)
-			s.Sweep = sweep.Name // as in the label of the job
+			s.Sweep = sweep.Name // see factsOfSweep
 			s.isSweepPrivate = true
 		}
 	}
@@ -234,7 +234,7 @@ func (w *Study) add(v *state.View, r *record) error {
 	s.addMember(r.member)
 	for _, id := range r.hidden {
 		w.hidden[id] = true
-		w.lacksSource = w.lacksSource || id != r.ran.ReusedFrom
+		w.lacksSource = w.lacksSource || id != cmp.Or(r.ran.ReusedFrom, r.ran.Hidden.ReusedFrom)
 	}
 	if r.Unfinished {
 		w.warn("job %s has not completed", r.ID)

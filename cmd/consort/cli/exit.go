@@ -146,8 +146,8 @@ func (a *App) adviceFor(err error) []string {
 		case problem.Status == 401:
 			lines = append(lines, "Log in with consort login, or give an access token with --token-file or CONSORT_TOKEN.")
 		case problem.Code == codeForbidden && given == nil && !strings.Contains(problem.Detail, siteapi.ByOperator):
-			lines = append(lines, "Only the owner may do this, or a user with a role that you do not have. Ask an "+
-				"operator.")
+			lines = append(lines, "Only the owner may do this, or a user with a role or a group that you do not have. "+
+				"Ask an operator.")
 		case problem.Status >= 500 && problem.RequestID != "":
 			lines = append(lines, "The operator can find this request in the server's log as "+problem.RequestID+".")
 		}
