@@ -368,6 +368,22 @@ func TestOnlyConfirmedJobsArePublic(t *testing.T) {
 	})
 }
 
+func TestPublicResultOfReusedJob(t *testing.T) {
+	withPublic(t, func(w *publicWorld) {
+		ofBob := coordtest.JobID(w.CreateAs(coordtest.Bob, "strict", "text", "same", "PHASE", "RUN"))
+		w.complete(ofBob)
+		w.must(w.client(coordtest.Bob).ChangeSharing(w.T.Context(), ofBob, userapi.ChangeSharing{AddUsers: []string{"alice"}}))
+		again := w.submit("strict", "text", "same", "REUSE", "true")
+		w.publish(again, userapi.MakePublic{})
+
+		page := w.browse("/public/" + again).Text()
+		w.WantWords(page, "that you may not read, are left out")
+		if strings.Contains(page, ofBob) {
+			w.T.Errorf("the page names the private job %s, want only a note that the history is incomplete", ofBob)
+		}
+	})
+}
+
 func TestPublicResultOfSweep(t *testing.T) {
 	withPublic(t, func(w *publicWorld) {
 		sweep := nights("z=first", "a=second")
