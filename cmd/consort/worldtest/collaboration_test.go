@@ -127,7 +127,7 @@ func (c *collaboration) runBlock(role, text string) (printed string) {
 
 // startWith begins a new cluster, because its authority is set only once, and enrols the sites.
 func (c *collaboration) startWith(configuration string) {
-	c.agent.stop()
+	c.agent.kill() // it has just been started, and may not handle Ctrl-C yet
 	c.coordinator.stop()
 	if err := os.RemoveAll(filepath.Join(c.dir, "coordinator")); err != nil {
 		c.t.Fatal(err)
