@@ -21,20 +21,26 @@ func lastBuild(log string) string {
 	return log[max(0, strings.LastIndex(log, "consort: building ")):]
 }
 
-// placeBuilds writes what install.sh needs to build the source archives, if there are any.
-func (r *Request) placeBuilds(dir string) error {
-	type build struct {
-		Name  string `json:"name"`
-		File  string `json:"file"`
-		IsOwn bool   `json:"isOwn"`
+// build is what build.py must know about a source archive.
+type build struct {
+	Name  string `json:"name"`
+	File  string `json:"file"`
+	Layer string `json:"layer"`
+	IsOwn bool   `json:"isOwn"`
 
-		Variables map[string]string `json:"variables"`
-	}
+	Variables map[string]string `json:"variables"`
+}
+
+// placeBuilds writes what install.sh needs to build the source archives among some layers, if there are any.
+func (r *Request) placeBuilds(dir string, layers []wheelLayer) error {
 	var builds []build
-	for _, p := range r.Environment.Archives() {
-		builds = append(builds, build{
-			Name: p.Name, File: p.File, IsOwn: p.Channel == packages.LocalChannel, Variables: p.BuildVariables(),
-		})
+	for _, l := range layers {
+		if l.Kind == packages.Archive {
+			builds = append(builds, build{
+				Name: l.Name, File: l.File, Layer: l.layer, IsOwn: l.Channel == packages.LocalChannel,
+				Variables: l.BuildVariables(),
+			})
+		}
 	}
 	if builds == nil {
 		return nil

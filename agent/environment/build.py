@@ -1,4 +1,4 @@
-"""Builds the source archives of an installation without a network, and installs them into the running Python."""
+"""Builds the source archives of an installation without a network, for the running Python. install.sh installs them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import os
 import re
 import subprocess
 import sys
-import sysconfig
 import zipfile
 from pathlib import Path
 
@@ -61,7 +60,7 @@ def first_error(log: str) -> str:
     return (of_compiler[:1] + of_script[-1:] + ["the log has the messages of the build"])[0]
 
 
-def build(name: str, archive: str, variables: dict[str, str]) -> Path:
+def build(name: str, archive: str, variables: dict[str, str], wheels: Path) -> Path:
     """Return the wheel of an archive. Each archive has its own build requirements, which no job sees."""
     venv = TMP / "venvs" / name
     python = str(venv / "bin" / "python")
@@ -71,7 +70,6 @@ def build(name: str, archive: str, variables: dict[str, str]) -> Path:
         subprocess.run([python, *INSTALL, *requirements], check=True)
 
     print(f"consort: building {archive}", flush=True)
-    wheels = TMP / "wheels" / name
     command = [python, "-m", "pip", "wheel", "--no-build-isolation", "--use-pep517", *OFFLINE]
     result = subprocess.run(
         [*command, "--wheel-dir", str(wheels), str(TMP / "files" / archive)],
@@ -96,18 +94,16 @@ def compiled_names(wheel: Path) -> set[str]:
 
 
 def main() -> None:
-    os.environ["PIP_CONFIG_FILE"] = os.devnull
-    own: set[str] = set()
     for entry in json.loads((TMP / "builds.json").read_text()):
-        wheel = build(entry["name"], entry["file"], entry["variables"])
-        subprocess.run([sys.executable, *INSTALL, str(wheel)], check=True)
-        if entry["isOwn"]:
-            own |= compiled_names(wheel)
-
-    if own:
-        installed = Path(sysconfig.get_path("platlib"))
-        (installed / "_consort_compiled.py").write_text(FINDER.format(names=sorted(own)))
-        (installed / "_consort_compiled.pth").write_text("import _consort_compiled\n")
+        wheels = TMP / "wheels" / entry["layer"]
+        wheel = build(entry["name"], entry["file"], entry["variables"], wheels)
+        compiled = compiled_names(wheel)
+        if entry["isOwn"] and compiled:
+            more = wheels / "more"  # for the layer's site-packages
+            more.mkdir()
+            finder = "_consort_compiled_" + re.sub(r"\W", "_", entry["name"])
+            (more / f"{finder}.py").write_text(FINDER.format(names=sorted(compiled)))
+            (more / f"{finder}.pth").write_text(f"import {finder}\n")
 
 
 if __name__ == "__main__":

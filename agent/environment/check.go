@@ -46,19 +46,36 @@ func (s *Store) Check(dir string, isUrgent bool) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && in.State != siteapi.Installed:
 		return ErrChanged
-	case err != nil, c.began.After(asked), !isUrgent && time.Since(c.began) < restFactor*c.took && glanceAt(dir) == c.glance:
+	case err != nil:
 		return err
 	}
-	found, err := c.survey(dir)
-	if err == nil && found.stamp == in.Stamp {
-		return nil
+
+	isFresh := c.began.After(asked) || !isUrgent && time.Since(c.began) < restFactor*c.took && glanceAt(dir) == c.glance
+	if !isFresh {
+		err = c.compare(dir, in.Stamp)
 	}
-	if c.began = (time.Time{}); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+	if err == nil && in.Base != "" { // the files of its wheels are its own, but it has links to folders of the base
+		err = s.Check(f.dir(in.Base), isUrgent)
+	}
+	if !errors.Is(err, ErrChanged) {
 		return err
 	}
 	s.Logger.Warn("installed packages have changed, and will be installed again", "folder", dir, "code", in.Code)
 	in.State = Changed
 	return errors.Join(ErrChanged, f.save(&in))
+}
+
+// compare returns ErrChanged unless the files have a stamp.
+func (c *check) compare(dir, stamp string) error {
+	found, err := c.survey(dir)
+	if err == nil && found.stamp == stamp {
+		return nil
+	}
+	c.began = time.Time{}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return ErrChanged
 }
 
 // glanceAt returns the times of the folders from which a missing file would be replaced by one of the site in silence.

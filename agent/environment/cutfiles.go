@@ -36,9 +36,17 @@ type condaPath struct {
 	Written string `json:"sha256_in_prefix"`
 }
 
-// checkWhole returns a Failure if a file of an installation is cut.
-func (r *Request) checkWhole(ctx context.Context, in *Installation) error {
-	dir := r.dir(in.Name)
+func (p condaPath) isScript() bool { return strings.HasSuffix(p.Type, "entry_point") }
+
+// hasPrefix reports whether micromamba has put the environment's path into a file.
+func (p condaPath) hasPrefix() bool {
+	return p.isScript() || p.Type == "hardlink" && p.Packed != p.Written
+}
+
+// checkWhole returns a Failure if a file of the conda packages is cut. Otherwise it returns the files that have the
+// environment's path in them.
+func (r *Request) checkWhole(ctx context.Context, in *Installation) (withPrefix []string, _ error) {
+	dir := r.dir(in.workshop())
 	cut := func(path string) error {
 		return r.failure(in, fmt.Sprintf("%.200q is missing or truncated; the disk may have been full", path))
 	}
@@ -52,19 +60,22 @@ func (r *Request) checkWhole(ctx context.Context, in *Installation) error {
 			return json.NewDecoder(io.LimitReader(f, 64<<20)).Decode(&record)
 		})
 		if err != nil {
-			return cut(name)
+			return nil, cut(name)
 		}
 		for _, file := range record.Data.Paths {
 			isCut, err := r.isCut(ctx, dir, p, file)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			if isCut {
-				return cut(file.Path)
+				return nil, cut(file.Path)
+			}
+			if file.hasPrefix() {
+				withPrefix = append(withPrefix, file.Path)
 			}
 		}
 	}
-	return nil
+	return withPrefix, nil
 }
 
 func readInstalled(dir, name string, read func(io.Reader) error) error {
@@ -79,10 +90,10 @@ func readInstalled(dir, name string, read func(io.Reader) error) error {
 // isCut reads the package only for a file whose size is suspect. With another path in it, a program keeps its size, and
 // a text keeps its lines.
 func (r *Request) isCut(ctx context.Context, dir string, p packages.Package, file condaPath) (bool, error) {
-	isScript := strings.HasSuffix(file.Type, "entry_point")
-	if !isScript && (file.Type != "hardlink" || file.Packed == file.Written) {
+	if !file.hasPrefix() {
 		return false, nil
 	}
+	isScript := file.isScript()
 	info, err := os.Lstat(filepath.Join(Prefix(dir), file.Path))
 	if err != nil || isScript || info.Size() >= file.Size || info.Size()%smallestBlock != 0 {
 		return isScript && (err != nil || info.Size() == 0), nil

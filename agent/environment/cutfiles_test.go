@@ -44,7 +44,7 @@ func TestCutFileIsFound(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Environment = &packages.Environment{Packages: []packages.Package{{Kind: packages.Conda, File: "a.conda", Size: int64(archive.Len())}}}
-		if err := r.checkWhole(t.Context(), &Installation{Name: "a"}); (err != nil) != c.isCut {
+		if _, err := r.checkWhole(t.Context(), &Installation{Name: "a"}); (err != nil) != c.isCut {
 			t.Errorf("%d of %d bytes: got %v, want that it is cut: %t", len(c.written), len(c.packed), err, c.isCut)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -24,8 +25,38 @@ const (
 	maxInstaller    = 200 << 20 // bytes of the program
 )
 
-// placeFiles writes the packages, their list and their installer into the folder of an installation.
-func (r *Request) placeFiles(ctx context.Context, dir string) error {
+// neededFiles returns the packages that an installation must fetch, by their paths in the folder tmp.
+func (r *Request) neededFiles(in *Installation) map[string]packages.Package {
+	files := map[string]packages.Package{}
+	isBuilt := map[string]bool{}
+	for _, l := range r.newWheels(in) {
+		if l.Kind == packages.Archive {
+			isBuilt[l.Name] = true
+			files[filepath.Join("files", l.File)] = l.Package
+		} else {
+			files[filepath.Join("wheels", l.layer, l.File)] = l.Package
+		}
+	}
+
+	needsKind := map[string]bool{
+		packages.Image:      true,
+		packages.Conda:      in.installsConda(),
+		packages.BuildConda: len(isBuilt) > 0,
+		packages.Installer:  in.installsConda() || len(isBuilt) > 0,
+	}
+	for _, p := range r.Environment.Packages {
+		if needsKind[p.Kind] {
+			files[filepath.Join("files", p.File)] = p
+		} else if isBuilt[p.For] {
+			files[filepath.Join("requirements", p.For, p.File)] = p
+		}
+	}
+	return files
+}
+
+// placeFiles writes the packages, their list and their installer into the folder in which the installer works.
+func (r *Request) placeFiles(ctx context.Context, in *Installation) error {
+	dir := r.dir(in.workshop())
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
@@ -33,24 +64,30 @@ func (r *Request) placeFiles(ctx context.Context, dir string) error {
 		return r.placeImage(ctx, dir, r.Environment.Packages[0])
 	}
 
-	isPlaced := map[string]bool{}
+	if err := r.fetchAll(ctx, dir, r.neededFiles(in)); err != nil {
+		return err
+	}
+	if err := r.placeBuilds(dir, r.newWheels(in)); err != nil {
+		return err
+	}
+	if !in.installsConda() {
+		return nil
+	}
+	return r.writeCondaList(dir, "conda.txt", packages.Conda)
+}
+
+func (r *Request) fetchAll(ctx context.Context, dir string, files map[string]packages.Package) error {
+	// The installer comes first, because unpacking it takes longest.
+	names := slices.Sorted(maps.Keys(files))
+	if i := slices.IndexFunc(names, func(name string) bool { return files[name].Kind == packages.Installer }); i > 0 {
+		names[0], names[i] = names[i], names[0]
+	}
+
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelFetches)
-	// The installer comes first, because unpacking it takes longest.
-	all := r.Environment.Packages
-	i := slices.IndexFunc(all, func(p packages.Package) bool { return p.Kind == packages.Installer })
-	if i > 0 {
-		all = slices.Concat(all[i:i+1], all[:i], all[i+1:])
-	}
-	for _, p := range all {
-		path := filepath.Join(dir, "tmp", "files", p.File)
-		if p.Kind == packages.BuildWheel {
-			path = filepath.Join(dir, "tmp", "requirements", p.For, p.File)
-		}
-		if isPlaced[path] {
-			continue
-		}
-		isPlaced[path] = true
+	for _, name := range names {
+		p := files[name]
+		path := filepath.Join(dir, "tmp", name)
 		g.Go(func() error {
 			err := create(dir, path, 0o400, func(f *os.File) error { return r.Fetch(ctx, p, f) })
 			if err == nil && p.Kind == packages.Installer {
@@ -59,13 +96,7 @@ func (r *Request) placeFiles(ctx context.Context, dir string) error {
 			return err
 		})
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	if err := r.placeBuilds(dir); err != nil {
-		return err
-	}
-	return r.writeCondaList(dir, "conda.txt", packages.Conda)
+	return g.Wait()
 }
 
 // writeCondaList writes the packages of one kind as a list for micromamba.

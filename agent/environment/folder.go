@@ -3,6 +3,7 @@ package environment
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -22,10 +23,13 @@ import (
 // ErrInUse means that an environment cannot be removed.
 var ErrInUse = errors.New("jobs are using it or waiting for it")
 
+// ErrIsBase is the ErrInUse of a layer.
+var ErrIsBase = fmt.Errorf("other environments are built on it%.0w", ErrInUse)
+
 // Changed is the state of an environment whose files are not those that were installed. See siteapi for the others.
 const Changed = "changed"
 
-// Installation is the record of one installation of an environment.
+// Installation is the record of one installation of an environment, or of one of its layers.
 type Installation struct {
 	Name string    `json:"-"`
 	Used time.Time `json:"-"` // of a failed one: when it failed
@@ -33,8 +37,17 @@ type Installation struct {
 	ID    string `json:"id"`
 	Code  string `json:"code"` // name@version of the code that needed it first
 	State string `json:"state"`
-	Bytes int64  `json:"bytes"` // while it is installed, the lock's estimate
+	Bytes int64  `json:"bytes"` // without its layers; while it is installed, an estimate with the new ones
 	Files int64  `json:"files"`
+
+	Author string   `json:"author,omitempty"` // see Request; empty: it shares no file, and serves all authors
+	Base   string   `json:"base,omitempty"`   // the layer with its conda packages; empty: it has no layers
+	Wheels []string `json:"wheels,omitempty"` // a layer for each package of pip, in the order of the lock
+	New    []string `json:"new,omitempty"`    // those of its layers that it is installing
+
+	// For a layer: its text files that name a program of the prefix ProgramsOf, such as the Python in a line "#!".
+	Programs   []string `json:"programs,omitempty"`
+	ProgramsOf string   `json:"programsOf,omitempty"`
 
 	Job     string    `json:"job,omitempty"` // names its batch job, which may have been submitted
 	Began   time.Time `json:"began"`
@@ -55,21 +68,35 @@ type Folder struct {
 // linkName is the path of the link in an attempt's folder.
 const linkName = "own/packages"
 
-var validName = lazyregexp.New(`^[0-9a-f]{8}-[0-9a-z]{6}$`)
+// wheelMark begins the name of a wheel's layer.
+const wheelMark = "w"
+
+var validName = lazyregexp.New(`^` + wheelMark + `?[0-9a-f]{8}-[0-9a-z]{6}$`)
+
+func isWheel(name string) bool { return strings.HasPrefix(name, wheelMark) }
+
+func isEnvironment(name string) bool { return !isWheel(name) }
+
+func anyName(string) bool { return true }
 
 func (f Folder) dir(name string) string    { return filepath.Join(f.Dir, name) }
 func (f Folder) record(name string) string { return f.dir(name) + ".json" }
 func (f Folder) jobDir(name string) string { return filepath.Join(f.Work, "install-"+name) }
 
-// List returns the installations whose names have a prefix, the one that was unused for longest first.
-func (f Folder) List(prefix string) (all []Installation, err error) {
+// List returns the environments whose names have a prefix, the one that was unused for longest first. Bases are among
+// them, and the layers of wheels are not.
+func (f Folder) List(prefix string) ([]Installation, error) {
+	return f.list(func(name string) bool { return isEnvironment(name) && strings.HasPrefix(name, prefix) })
+}
+
+func (f Folder) list(isWanted func(name string) bool) (all []Installation, err error) {
 	entries, err := os.ReadDir(f.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, entry := range entries {
 		name, isRecord := strings.CutSuffix(entry.Name(), ".json")
-		if !isRecord || !validName.MatchString(name) || !strings.HasPrefix(name, prefix) {
+		if !isRecord || !validName.MatchString(name) || !isWanted(name) {
 			continue
 		}
 		if in, err := f.read(name); err == nil {
@@ -94,7 +121,7 @@ func (f Folder) read(name string) (Installation, error) {
 	defer file.Close()
 	in := Installation{Name: name, Used: info.ModTime()}
 	text, err := io.ReadAll(io.LimitReader(file, 8*maxLog))
-	if err != nil || json.Unmarshal(text, &in) != nil || len(in.ID+in.State) > 50 {
+	if err != nil || json.Unmarshal(text, &in) != nil || len(in.ID+in.State) > 50 || !in.hasValidLayers() {
 		return damaged, err
 	}
 	return in, nil
@@ -141,14 +168,19 @@ func (f Folder) Users() (map[string]int, error) {
 	return users, err
 }
 
-// Remove removes an installation, unless it fails with ErrInUse. It works while the agent runs.
+// Remove removes an installation, unless it fails with ErrInUse. It works while the agent runs. The layers of its
+// wheels may be rubbish afterwards.
 func (f Folder) Remove(name string) error {
 	checkUnused := func() error {
 		users, err := f.Users()
 		if users[name] > 0 {
 			return ErrInUse
 		}
-		return err
+		all, listErr := f.List("")
+		if layersOf(all...)[name] {
+			return ErrIsBase
+		}
+		return errors.Join(err, listErr)
 	}
 	if err := checkUnused(); err != nil {
 		return err
@@ -168,6 +200,22 @@ func (f Folder) Remove(name string) error {
 
 func (f Folder) removeFiles(name string) error {
 	return errors.Join(f.removeJob(name), jobfile.RemoveAll(f.dir(name), f.dir(name)))
+}
+
+// removeWork removes the files of an unfinished installation, and of its unfinished layers.
+func (f Folder) removeWork(in *Installation) error {
+	err := f.removeFiles(in.Name)
+	for _, name := range in.New {
+		if !f.hasRecord(name) {
+			err = errors.Join(err, f.removeFiles(name))
+		}
+	}
+	return err
+}
+
+func (f Folder) hasRecord(name string) bool {
+	_, err := os.Lstat(f.record(name))
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // removeJob removes the files of the batch job that has installed an environment.

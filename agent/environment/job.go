@@ -36,20 +36,26 @@ const (
 	CancelTime = 20 * time.Second
 )
 
-// spec describes the batch job of an installation. In a sandbox, it can write only that installation.
+// spec describes the batch job of an installation. In a sandbox, it can write only its workshop, which shares no file.
 func (r *Request) spec(in *Installation) batch.Spec {
 	s, dir := r.Job, r.jobDir(in.Name)
 	s.Name, s.Job, s.Epoch, s.OwnBatchJob = ids.BatchName(in.Job, 1), in.Job, 1, true
 	s.Dir, s.WorkDir, s.TmpDir = filepath.Join(dir, "meta"), filepath.Join(dir, "work"), filepath.Join(dir, "tmp")
 	s.Owner = "the packages of " + r.Code
 	s.Wrapper = filepath.Join(s.Dir, batch.WrapperFile)
-	s.CacheDir, s.DataFolders = r.dir(in.Name), append(slices.Clone(s.DataFolders), r.Dir)
+	s.CacheDir, s.DataFolders = r.dir(in.workshop()), append(slices.Clone(s.DataFolders), r.Dir)
+	if !in.installsConda() {
+		s.DataFolders = append(s.DataFolders, r.dir(in.Base))
+	}
 	return s
 }
 
-// begin fetches the packages and installs them.
+// begin fetches the packages that no layer has, and installs them.
 func (s *Store) begin(ctx context.Context, r *Request, in *Installation) error {
-	if err := r.placeFiles(ctx, r.dir(in.Name)); err != nil || r.Environment.IsImage() {
+	if in.Base != "" && len(in.New) == 0 {
+		return nil
+	}
+	if err := r.placeFiles(ctx, in); err != nil || r.Environment.IsImage() {
 		return err
 	}
 	in.Job = ids.NewJob(time.Now())
@@ -76,7 +82,7 @@ func (s *Store) resume(ctx context.Context, r *Request, in *Installation) error 
 }
 
 func (s *Store) writeWrapper(r *Request, in *Installation) error {
-	spec, dir, e := r.spec(in), r.dir(in.Name), r.Environment
+	spec, dir, e := r.spec(in), r.dir(in.workshop()), r.Environment
 	for _, folder := range []string{r.jobDir(in.Name), spec.Dir, spec.WorkDir, spec.TmpDir} {
 		if err := os.Mkdir(folder, 0o700); err != nil {
 			return err
@@ -85,7 +91,10 @@ func (s *Store) writeWrapper(r *Request, in *Installation) error {
 	log := filepath.Join(spec.Dir, logFile)
 	p := batch.Program{
 		Job: spec.Job, Epoch: spec.Epoch, WorkDir: spec.WorkDir, Stdout: log, Stderr: log, IsLocal: s.IsLocal,
-		Args: []string{"/bin/sh", "-c", "exec 2>&1\n" + installScript, "consort", dir, packages.Machines[e.Platform], e.Glibc},
+		Args: []string{
+			"/bin/sh", "-c", "exec 2>&1\n" + installScript, "consort",
+			dir, Prefix(r.dir(cmp.Or(in.Base, in.Name))), packages.Machines[e.Platform], e.Glibc,
+		},
 		Env:  []string{"PATH=" + policy.DefaultPath, "HOME=" + spec.WorkDir, "TMPDIR=" + spec.TmpDir, "LC_ALL=C.UTF-8"},
 		Home: dir, // the wrapper syncs its files, and reports those that a file server refuses
 	}

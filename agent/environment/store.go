@@ -1,11 +1,11 @@
-// Package environment installs the packages of codes at a site: each lock once, without a network, and within the
-// limits of the policy. DESIGN.md has the invariants. Package software starts codes in an environment.
+// Package environment installs the packages of codes at a site, without a network, and within the limits of the policy.
+// The conda packages of a lock and each wheel are layers, which are installed once for each author. An environment
+// consists of links to them. DESIGN.md has the invariants. Package software starts codes in an environment.
 package environment
 
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"io"
 	"io/fs"
@@ -76,6 +76,9 @@ type Request struct {
 	Code        string // name@version
 	Attempt     string // its folder
 	LoginNode   bool
+	// Author identifies those who trust each other's installers. Only their environments share layers. It is empty for
+	// an image.
+	Author string
 	// Job has the placement, resources, run limit and read-only folders for a batch job.
 	Job batch.Spec
 
@@ -121,7 +124,7 @@ func (r *Request) showReason() {
 
 // policy identifies where and how the request would install.
 func (r *Request) policy() string {
-	return packages.Fingerprint([]any{r.Offer, r.LoginNode, r.Job.Placement, r.Job.Resources.GPUs})
+	return packages.Fingerprint([]any{r.Offer, r.LoginNode, r.Job.Placement, r.Job.Resources.GPUs, r.Author})
 }
 
 // Failure is the error of an installation that has failed.
@@ -138,13 +141,19 @@ func (f *Failure) Error() string { return f.Problem }
 // Prefix returns the environment in the folder of an installation.
 func Prefix(dir string) string { return filepath.Join(dir, "env") }
 
-// Provide returns the folder of a complete installation, which stays for as long as the attempt's folder. The error is a
-// Failure, or one of the disk, of Fetch or of ctx.
-func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) {
+// Provided has the folders that a job needs.
+type Provided struct {
+	Dir  string // of the installation
+	Base string // into which that has links; may be empty
+}
+
+// Provide returns a complete installation, which stays for as long as the attempt's folder. The error is a Failure, or
+// one of the disk, of Fetch or of ctx.
+func (s *Store) Provide(ctx context.Context, r Request) (Provided, error) {
 	r.turn, r.observe = s.turnOf(r.Environment.ID+r.policy()), retry.Observe(ctx)
 	defer r.observe(nil)
 	r.turn.waiting.Add(1)
-	dir, err = s.provide(ctx, &r)
+	in, err := s.provide(ctx, &r)
 	isAbandoned := ctx.Err() != nil && r.IsAbandoned()
 	if err != nil && (ctx.Err() == nil || isAbandoned) { // after a stop of the agent, the attempt continues
 		Release(r.Attempt)
@@ -152,7 +161,12 @@ func (s *Store) Provide(ctx context.Context, r Request) (dir string, err error) 
 	if r.turn.waiting.Add(-1) == 0 && isAbandoned {
 		wake.Up(s.Abandoned)
 	}
-	return dir, err
+
+	provided := Provided{Dir: r.dir(in.Name)}
+	if in.Base != "" {
+		provided.Base = r.dir(in.Base)
+	}
+	return provided, err
 }
 
 func (s *Store) turnOf(key string) *turn {
@@ -161,7 +175,7 @@ func (s *Store) turnOf(key string) *turn {
 }
 
 // provide waits for the request's turn, and then finds or installs the environment.
-func (s *Store) provide(ctx context.Context, r *Request) (dir string, _ error) {
+func (s *Store) provide(ctx context.Context, r *Request) (Installation, error) {
 	for isHeld := false; !isHeld; {
 		select {
 		case r.turn.held <- struct{}{}:
@@ -169,7 +183,7 @@ func (s *Store) provide(ctx context.Context, r *Request) (dir string, _ error) {
 		case <-time.After(time.Second):
 			r.showReason()
 		case <-ctx.Done():
-			return "", context.Cause(ctx)
+			return Installation{}, context.Cause(ctx)
 		}
 	}
 	defer func() {
@@ -177,36 +191,43 @@ func (s *Store) provide(ctx context.Context, r *Request) (dir string, _ error) {
 		<-r.turn.held
 	}()
 
-	in, err := s.find(r)
-	for errors.Is(err, errElsewhere) {
+	for {
+		in, err := s.find(r)
+		if err == nil && in.State != siteapi.Installed {
+			err = s.install(ctx, r, &in)
+			s.Refresh(r.Folder)
+		}
+		if !errors.Is(err, errElsewhere) {
+			return in, err
+		}
 		r.waitsFor(installing)
-		if err = retry.Sleep(ctx, time.Second); err == nil {
-			in, err = s.find(r)
+		if err := retry.Sleep(ctx, time.Second); err != nil {
+			return in, err
 		}
 	}
-	if err == nil && in.State != siteapi.Installed {
-		err = s.install(ctx, r, &in)
-		s.Refresh(r.Folder)
-	}
-	return r.dir(in.Name), err
 }
 
-var errElsewhere = errors.New("a job under another policy rule has already started the installation")
+var errElsewhere = errors.New("another job has already started the installation")
+
+// isWorthWaitingFor reports whether an installation is under way that another request may take packages from.
+func (s *Store) isWorthWaitingFor(in *Installation) bool {
+	other, hasTurn := s.turns.Load(in.ID + in.Policy)
+	return hasTurn && other.(*turn).waiting.Load() > 0 && time.Since(in.Began) < otherPlacementWait
+}
 
 // find takes an installation that is complete or under way. Its state is empty if there is none.
 func (s *Store) find(r *Request) (Installation, error) {
 	all, err := r.List(r.Environment.ID[:8])
 	all = slices.DeleteFunc(all, func(in Installation) bool {
 		_, isUnwanted := s.unwanted.Load(in.Name)
-		return in.ID != r.Environment.ID || isUnwanted
+		return in.ID != r.Environment.ID || isUnwanted || in.Author != "" && in.Author != r.Author
 	})
 	hasWhole := slices.ContainsFunc(all, func(in Installation) bool { return in.State == siteapi.Installed })
 	for _, in := range slices.Backward(all) {
 		switch {
 		case hasWhole && in.State != siteapi.Installed:
 		case in.State == siteapi.Installing && in.Policy != r.policy():
-			if other, ok := s.turns.Load(in.ID + in.Policy); ok && other.(*turn).waiting.Load() > 0 &&
-				time.Since(in.Began) < otherPlacementWait {
+			if s.isWorthWaitingFor(&in) {
 				err = errElsewhere
 			}
 		case in.isPaused() && in.Policy == r.policy():
@@ -233,15 +254,15 @@ func (in *Installation) isPaused() bool {
 
 // install continues an installation, or begins one.
 func (s *Store) install(ctx context.Context, r *Request, in *Installation) error {
-	r.works()
 	for try := 1; ; try++ {
 		var err error
 		release := func() {}
 		if in.State == siteapi.Installing {
+			r.works()
 			err = s.resume(ctx, r, in)
 		} else if err = s.reserve(ctx, r, in); err == nil {
 			if r.Reserve != nil {
-				release, err = r.Reserve(in.Bytes + packages.Size(r.Environment.Packages))
+				release, err = r.Reserve(in.Bytes + r.bytesToFetch(in))
 			}
 			if err == nil {
 				err = s.begin(ctx, r, in)
@@ -268,7 +289,7 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 			s.fail(r, in, failure)
 			return failure
 		}
-		s.removeUnfinished(r.Folder, in.Name)
+		s.removeUnfinished(r.Folder, in)
 		if in.State = ""; !triesAgain || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -280,25 +301,22 @@ func (s *Store) install(ctx context.Context, r *Request, in *Installation) error
 func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error {
 	e := r.Environment
 	*in = Installation{
-		Name: e.ID[:8] + "-" + strings.ToLower(rand.Text()[:6]), ID: e.ID, Code: r.Code, State: siteapi.Installing,
-		Bytes: max(e.Bytes, packages.Size(e.Packages)), Files: e.Files, Began: time.Now(), Policy: r.policy(),
+		Name: newName(e.ID), ID: e.ID, Code: r.Code, Author: r.Author, State: siteapi.Installing, Began: time.Now(),
+		Policy: r.policy(),
 	}
-	if excess := r.Offer.Excess(in.Bytes, in.Files); excess != "" {
+	if excess := r.Offer.Excess(max(e.Bytes, packages.Size(e.Packages)), e.Files); excess != "" {
 		return &Failure{Problem: excess}
 	}
 	if err := r.link(r.Attempt, in.Name); err != nil {
 		return err
 	}
 	for pause := (retry.Backoff{Max: 10 * time.Second}); ; {
-		s.room.Lock()
-		err := r.makeRoom(in, r.Offer)
+		err := s.takeRoom(r, in)
 		if err == nil {
-			err = r.save(in)
-		}
-		s.room.Unlock()
-		if !errors.Is(err, ErrInUse) {
 			r.works()
 			s.Refresh(r.Folder)
+		}
+		if !errors.Is(err, ErrInUse) {
 			return err
 		}
 		r.waitsFor("waiting for disk space for the code's packages, until jobs that use other packages have ended")
@@ -308,27 +326,43 @@ func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error
 	}
 }
 
-// complete measures an environment whose files are on disk, and marks it as installed.
+func (s *Store) takeRoom(r *Request, in *Installation) error {
+	s.room.Lock()
+	defer s.room.Unlock()
+	if err := s.chooseLayers(r, in); err != nil {
+		return err
+	}
+	if err := r.makeRoom(in, r.Offer); err != nil {
+		return err
+	}
+	return r.save(in)
+}
+
+// complete makes an environment of the files that the installer has left on disk, and marks it as installed.
 func (s *Store) complete(ctx context.Context, r *Request, in *Installation) error {
-	found, err := s.checkOf(r.dir(in.Name)).survey(r.dir(in.Name))
-	if err == nil {
-		err = r.checkWhole(ctx, in)
+	done := *in // the record stays as it is if a step fails
+	var layers []Installation
+	var err error
+	if in.Base == "" {
+		err = s.finishConda(ctx, r, in, &done)
+	} else {
+		layers, err = s.finishLayered(ctx, r, &done)
 	}
 	if err != nil {
 		return err
 	}
-	if problem := r.Offer.Excess(found.bytes, found.files); problem != "" {
+	if problem := r.Offer.Excess(Sizes{}.Of(append(layers, done)...)); problem != "" {
 		return r.failure(in, problem)
 	}
-	in.State, in.Bytes, in.Files, in.Stamp = siteapi.Installed, found.bytes, found.files, found.stamp
 
 	s.room.Lock()
 	defer s.room.Unlock()
-	_ = r.makeRoom(in, r.Offer) // the estimate may have been too low; what is in use goes at the next installation
+	_ = r.makeRoom(&done, r.Offer) // the estimate may have been too low; what is in use goes at the next installation
 	failpoint.Here("agent-after-install-before-record")
-	if err := r.save(in); err != nil {
+	if err := r.save(&done); err != nil {
 		return err
 	}
+	*in = done
 	_ = r.removeJob(in.Name) // or it goes with the environment
 	s.Logger.Info("installed packages", "code", r.Code, "folder", r.dir(in.Name), "bytes", in.Bytes, "files", in.Files)
 	return nil
@@ -336,11 +370,13 @@ func (s *Store) complete(ctx context.Context, r *Request, in *Installation) erro
 
 // fail removes the files first, because the disk may be full.
 func (s *Store) fail(r *Request, in *Installation, f *Failure) {
+	removal := r.removeWork(in)
 	in.State, in.Bytes, in.Files = siteapi.InstallFailed, 0, 0
+	in.Base, in.Wheels, in.New = "", nil, nil
 	in.Problem, in.Log, f.Until = f.Problem, f.Log, time.Now().Add(failurePause)
 	in.IsOfBuild = f.IsOfBuild
 	s.Logger.Warn(`cannot install packages; "consort-agent packages ls -o json" shows the log`, "code", r.Code,
-		"error", errors.Join(f, r.removeFiles(in.Name), r.save(in)))
+		"error", errors.Join(f, removal, r.save(in)))
 }
 
 // Refresh reads what Known returns.

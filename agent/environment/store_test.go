@@ -55,11 +55,11 @@ func (s *site) request(job, image string) Request {
 }
 
 func (s *site) start(job, image string) string {
-	dir, err := s.Provide(s.Context(), s.request(job, image))
+	provided, err := s.Provide(s.Context(), s.request(job, image))
 	if err != nil {
 		s.Errorf("provide %s: %v", image, err)
 	}
-	return dir
+	return provided.Dir
 }
 
 func (s *site) end(job string) { os.RemoveAll(filepath.Join(s.Work, job)) }
@@ -122,8 +122,8 @@ func TestHalfEnvironmentIsNotUsed(t *testing.T) {
 		s.want(1, "a")
 
 		os.Remove(Prefix(whole) + "/a.sif")
-		if again := s.start("job", "a"); half == whole || whole == again {
-			s.Errorf("the installations are in %s, %s and %s; want three folders", half, whole, again)
+		if again := s.start("job", "a"); half.Dir == whole || whole == again {
+			s.Errorf("the installations are in %s, %s and %s; want three folders", half.Dir, whole, again)
 		}
 		s.want(2, "a")
 	})

@@ -69,11 +69,11 @@ func (s *Store) cancelAndRemove(ctx context.Context, f Folder, name string) {
 			}
 		}
 	}
-	s.removeUnfinished(f, name)
+	s.removeUnfinished(f, &in)
 }
 
-func (s *Store) removeUnfinished(f Folder, name string) {
-	if err := errors.Join(os.RemoveAll(f.record(name)), f.removeFiles(name)); err != nil {
+func (s *Store) removeUnfinished(f Folder, in *Installation) {
+	if err := errors.Join(os.RemoveAll(f.record(in.Name)), f.removeWork(in)); err != nil {
 		s.Logger.Warn("cannot remove an unfinished environment", "error", err)
 	}
 }

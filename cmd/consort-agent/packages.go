@@ -49,6 +49,7 @@ type listedEnvironment struct {
 	Name    string    `json:"name"`
 	State   string    `json:"state"`
 	Code    string    `json:"code"`
+	Base    string    `json:"base,omitempty"`
 	Bytes   int64     `json:"bytes"`
 	Files   int64     `json:"files"`
 	Jobs    int       `json:"jobs"`
@@ -64,7 +65,11 @@ func listPackagesCommand() *cobra.Command {
 		Short: "List the installed environments, least recently used first",
 		Long: `List the installed environments in the order in which the agent would remove
 them, and also the failed installations. "-o json" includes the logs of failed
-installations.`,
+installations.
+
+An environment with wheels is built on a base, which has its conda packages and
+a line of its own. Its size includes the wheels that it shares with other
+environments. The total counts each wheel once.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			folder, limits, err := openPackages(configFile)
@@ -73,19 +78,24 @@ installations.`,
 			}
 			all, err := folder.List("")
 			users, usersErr := folder.Users()
-			if err := errors.Join(err, usersErr); err != nil {
+			sizes, sizesErr := folder.Sizes()
+			if err := errors.Join(err, usersErr, sizesErr); err != nil {
 				return err
 			}
 			list := []listedEnvironment{}
 			for _, in := range all {
+				bytes, files := sizes.Of(in)
 				list = append(list, listedEnvironment{
-					in.Name, in.State, in.Code, in.Bytes, in.Files, users[in.Name], in.Used.UTC(), in.Problem, in.Log,
+					in.Name, in.State, in.Code, in.Base, bytes, files, users[in.Name], in.Used.UTC(), in.Problem, in.Log,
 				})
 			}
 			if format == formatJSON {
 				return printJSON(cmd.OutOrStdout(), list)
 			}
-			return printEnvironments(cmd.OutOrStdout(), list, folder.Dir, limits)
+			bytes, files := sizes.Of(all...)
+			total := fmt.Sprintf("%s of %s, and %d of %d files, in %s",
+				config.Size(bytes).Decimal(), limits.MaxSize.Decimal(), files, limits.MaxFiles, folder.Dir)
+			return printEnvironments(cmd.OutOrStdout(), list, total)
 		},
 	}
 	addConfigFlag(cmd, &configFile)
@@ -93,21 +103,19 @@ installations.`,
 	return cmd
 }
 
-func printEnvironments(out io.Writer, list []listedEnvironment, dir string, limits *policy.Packages) error {
-	var bytes, files int64
+func printEnvironments(out io.Writer, list []listedEnvironment, total string) error {
 	var failures string
 	plain := func(text string) string { return terminal.Text([]byte(text)) }
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "NAME\tSTATE\tSIZE\tFILES\tJOBS\tUSED (UTC)\tINSTALLED FOR")
+	fmt.Fprintln(table, "NAME\tSTATE\tSIZE\tFILES\tJOBS\tUSED (UTC)\tINSTALLED FOR\tBASE")
 	for _, e := range list {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n", e.Name, plain(e.State), config.Size(e.Bytes).Decimal(),
-			e.Files, e.Jobs, e.Used.Format("2006-01-02 15:04"), plain(e.Code))
-		if bytes, files = bytes+e.Bytes, files+e.Files; e.Problem != "" {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", e.Name, plain(e.State), config.Size(e.Bytes).Decimal(),
+			e.Files, e.Jobs, e.Used.Format("2006-01-02 15:04"), plain(e.Code), cmp.Or(e.Base, "-"))
+		if e.Problem != "" {
 			failures += fmt.Sprintf("The installation of the environment %s has failed: %s\n", e.Name, plain(e.Problem))
 		}
 	}
-	fmt.Fprintf(table, "\n%s%s of %s, and %d of %d files, in %s\n",
-		failures, config.Size(bytes).Decimal(), limits.MaxSize.Decimal(), files, limits.MaxFiles, dir)
+	fmt.Fprintf(table, "\n%s%s\n", failures, total)
 	return table.Flush()
 }
 
@@ -119,7 +127,10 @@ func removePackagesCommand() *cobra.Command {
 		Short: "Remove environments that no job uses",
 		Long: `Remove environments, named as in "consort-agent packages ls". The next job that
 needs a removed environment installs it again. Remove a failed installation to
-retry it at once. You can do this while the agent is running.`,
+retry it at once. You can do this while the agent is running.
+
+Wheels stay for as long as another environment has them. A base can be removed
+only together with the environments that are built on it.`,
 		Example: "  consort-agent packages rm 3f9c21ab-k2x7qd\n  consort-agent packages rm --unused",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if unused == (len(names) > 0) {
@@ -146,12 +157,15 @@ func removeEnvironments(out io.Writer, folder environment.Folder, names []string
 		}
 	}
 	defer folder.RemoveRubbish()
+	sizes, _ := folder.Sizes()                                                                               // they are only shown
+	slices.SortStableFunc(all, func(a, b environment.Installation) int { return len(b.Base) - len(a.Base) }) // bases last
 	for _, in := range all {
 		if len(names) > 0 && !slices.Contains(names, in.Name) {
 			continue
 		}
 		if failed := folder.Remove(in.Name); failed == nil {
-			fmt.Fprintf(out, "Removed %s (%s).\n", in.Name, config.Size(in.Bytes).Decimal())
+			bytes, _ := sizes.Of(in)
+			fmt.Fprintf(out, "Removed %s (%s).\n", in.Name, config.Size(bytes).Decimal())
 		} else if len(names) > 0 || !errors.Is(failed, environment.ErrInUse) {
 			err = errors.Join(err, fmt.Errorf("%s stays: %w", in.Name, failed))
 		}

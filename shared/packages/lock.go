@@ -95,6 +95,9 @@ func (p Package) BuildVariables() map[string]string {
 	return values
 }
 
+// IsFromConda reports whether a package is one of the conda packages that jobs get, or their installer.
+func (p Package) IsFromConda() bool { return p.Kind == Conda || p.Kind == Installer }
+
 // IsFromPip reports whether pip installs the package for jobs.
 func (p Package) IsFromPip() bool { return p.Kind == Wheel || p.Kind == Archive }
 
@@ -133,19 +136,24 @@ func ParseLock(text []byte) (*Lock, error) {
 		if err := e.check(sizes); err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", LockFile, e.Platform, err)
 		}
-		files := []string{e.Platform}
-		for _, p := range e.Packages {
-			files = append(files, p.Kind, p.File, p.SHA256, p.Name, p.Version, p.Build, p.Channel, p.Python)
-			if p.For != "" {
-				files = append(files, p.For)
-			}
-			if p.Variables != "" {
-				files = append(files, p.Variables)
-			}
-		}
-		e.ID = Fingerprint(files)
+		e.ID = ID(e.Platform, e.Packages)
 	}
 	return l, nil
+}
+
+// ID returns the id of an environment with some packages.
+func ID(platform string, all []Package) string {
+	files := []string{platform}
+	for _, p := range all {
+		files = append(files, p.Kind, p.File, p.SHA256, p.Name, p.Version, p.Build, p.Channel, p.Python)
+		if p.For != "" {
+			files = append(files, p.For)
+		}
+		if p.Variables != "" {
+			files = append(files, p.Variables)
+		}
+	}
+	return Fingerprint(files)
 }
 
 var (

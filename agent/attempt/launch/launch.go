@@ -131,6 +131,9 @@ func NewPlan(r *workspace.Ready) Plan {
 	if r.Packages != "" {
 		p.DataFolders = append(p.DataFolders, r.Packages)
 	}
+	if r.PackagesBase != "" {
+		p.DataFolders = append(p.DataFolders, r.PackagesBase)
+	}
 	if r.WatcherDir != "" && r.IsSandboxed() {
 		p.DataFolders = append(p.DataFolders, r.WatcherDir)
 	}

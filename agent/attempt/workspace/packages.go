@@ -29,27 +29,27 @@ const (
 	installTime   = time.Hour
 )
 
-// providePackages waits for the environment of a code, and adds it to a Permission. It returns the folder of the
-// installation, or "" for a code without packages.
-func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, site *job.Permission) (string, error) {
+// providePackages waits for the environment of a code, and adds it to a Permission.
+func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, site *job.Permission) error {
 	if d.Packages == nil {
-		return "", nil
+		return nil
 	}
 	if d.Lock == nil {
-		return "", job.Failf(definition.ClassDefinition, "the code lists dependencies, but has no lock file %s", packages.LockFile)
+		return job.Failf(definition.ClassDefinition, "the code lists dependencies, but has no lock file %s", packages.LockFile)
 	}
 	if why := site.Offer.Refusal(d.Lock); why != "" { // the policy may have changed since the poll
-		return "", job.Failf(definition.ClassSiteTransient, "site %s cannot run the job: %s", e.Site, why)
+		return job.Failf(definition.ClassSiteTransient, "site %s cannot run the job: %s", e.Site, why)
 	}
 	folder, err := e.PackageFolder(site.Packages)
 	if err != nil {
-		return "", job.PreparationFailure(err)
+		return job.PreparationFailure(err)
 	}
 
 	locked := d.Lock.For(site.Offer.Platform)
 	request := environment.Request{
 		Folder: folder, Environment: locked, Offer: site.Offer, LoginNode: site.Packages.LoginNode,
 		Code: d.Name + "@" + e.Lease.Definition.Version, Attempt: string(e.Dir), Job: e.installJob(site, locked),
+		Author:      e.authorOf(d, site, locked),
 		Reserve:     func(bytes int64) (func(), error) { return e.ReserveIn(folder.Dir, bytes) },
 		Fetch:       e.fetchPackage,
 		IsAbandoned: func() bool { return true },
@@ -58,7 +58,7 @@ func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, s
 	if e.WatchInstall != nil {
 		defer e.WatchInstall(&request)()
 	}
-	dir, err := e.Environments.Provide(ctx, request)
+	provided, err := e.Environments.Provide(ctx, request)
 	if err != nil && ctx.Err() != nil && e.WatchInstall == nil { // a trial has no agent that would stop the installer
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), environment.CancelTime)
 		defer cancel()
@@ -66,19 +66,37 @@ func (e *Empty) providePackages(ctx context.Context, d *definition.Definition, s
 	}
 	if err != nil {
 		if err := context.Cause(ctx); err != nil {
-			return "", err
+			return err
 		}
-		return "", e.installFailure(err)
+		return e.installFailure(err)
 	}
 
 	site.Software = slices.Insert(site.Software, 0, siteapi.Software{Name: packages.AsSoftware, Version: locked.ID})
-	if prefix := environment.Prefix(dir); locked.IsImage() {
+	if prefix := environment.Prefix(provided.Dir); locked.IsImage() {
 		site.Image = "sha256:" + locked.Packages[0].SHA256
 		site.Setup.UseImage(filepath.Join(prefix, locked.Packages[0].File), site.Image)
 	} else {
 		site.Setup.UseEnvironment(prefix, folder.Dir)
 	}
-	return dir, nil
+	e.Packages, e.PackagesBase = provided.Dir, provided.Base
+	return nil
+}
+
+// authorOf returns environment.Request.Author. An installer runs code of the packages, and could spoil a layer. So layers
+// pass only between locks that the site trusts equally, with the same sandbox and the same data.
+func (e *Empty) authorOf(d *definition.Definition, site *job.Permission, locked *packages.Environment) string {
+	var author []string
+	switch {
+	case locked.IsImage():
+		return ""
+	case d.Reproduction != nil: // its lock is a stranger's
+		author = []string{"lock", locked.ID}
+	case d.Script != nil:
+		author = []string{"user", e.Lease.Owner, e.Lease.Key}
+	default:
+		author = []string{"code", d.Name, e.Lease.Key}
+	}
+	return packages.Fingerprint([]any{author, site.Sandbox, site.Access.Open})
 }
 
 // installJob runs where the job would, so that the packages meet the same nodes. Some partitions demand a GPU.
@@ -95,7 +113,7 @@ func (e *Empty) installJob(site *job.Permission, locked *packages.Environment) b
 		Placement:   where,
 		DataFolders: e.ReadOnlyFolders(nil), CutNetwork: e.HasOwnNetwork(), Isolate: e.IsIsolated(),
 		Sandbox: site.Sandbox, Hidden: site.Hidden, Caches: e.Caches,
-		ClosedFolders: site.Access.All(), // codes with the same packages share the installation
+		ClosedFolders: site.Access.All(), // later jobs get the installation, perhaps with other rights
 		RunLimit:      min(installTime, cmp.Or(site.MaxDuration, installTime), longest),
 		Resources: siteapi.Resources{
 			Nodes: max(1, has.Limits.MinNodes), Tasks: max(1, has.Limits.MinNodes), Cores: 1, GPUs: min(1, asked.GPUs),

@@ -114,7 +114,7 @@ func (e *Empty) Fill(ctx context.Context, stager *inputs.Stager) (*Filled, error
 
 	f := &Filled{Empty: e}
 	err := e.Slot.Share(ctx, func() (err error) {
-		if f.Packages, err = e.providePackages(ctx, d, site); err != nil {
+		if err := e.providePackages(ctx, d, site); err != nil {
 			return err
 		}
 		f.Inputs, err = stager.Place(ctx, e.Bundle, site, e.Work())

@@ -108,7 +108,8 @@ type Prepared struct {
 	InputTime     time.Time         `json:"inputTime,omitzero"`      // see Described.SetTimes
 	Linked        []inputs.Linked   `json:"linked,omitempty"`
 	Image         software.Image    `json:"image,omitzero"`
-	Packages      string            `json:"packages,omitempty"` // the folder of their installation
+	Packages      string            `json:"packages,omitempty"`     // the folder of their installation
+	PackagesBase  string            `json:"packagesBase,omitempty"` // see environment.Provided
 	Fence         Fence             `json:"fence,omitzero"`
 	Part          Part              `json:"part,omitzero"`
 
