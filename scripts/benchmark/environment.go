@@ -2,6 +2,8 @@ package main
 
 import (
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 
 	"consort/shared/lazyregexp"
@@ -31,5 +33,22 @@ func useOrdinaryEnvironment() error {
 			return err
 		}
 	}
-	return nil
+	return os.Setenv("PATH", withoutShims(os.Getenv("PATH")))
+}
+
+// withoutShims replaces the folders of version managers, such as pyenv, by the folder of their Python. Each start of a shim
+// costs about 0.1 s, and uv starts every Python that it finds.
+func withoutShims(path string) string {
+	var dirs []string
+	for _, dir := range filepath.SplitList(path) {
+		if filepath.Base(dir) != "shims" {
+			dirs = append(dirs, dir)
+			continue
+		}
+		python, err := exec.Command(filepath.Join(dir, "python3"), "-c", "import sys; print(sys.executable)").Output()
+		if err == nil {
+			dirs = append(dirs, filepath.Dir(string(python)))
+		}
+	}
+	return strings.Join(dirs, string(filepath.ListSeparator))
 }

@@ -22,6 +22,8 @@ type bench struct {
 	dir   string // for all data
 	quick bool   // measure for a shorter time, with less data
 	table table
+
+	earlier string // directory of the programs of an earlier release, or ""
 }
 
 // section is a group of measurements.
@@ -51,7 +53,7 @@ var sections = []section{
 	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"packages", "the first and later jobs of a code with packages, compared with micromamba", measurePackages},
 	{"script/python", "consort run of an edited script, compared with the script itself", measureScript},
-	{"script/uv", "the first run, a repeated run and one added package, compared with uv run", measureAgainstUV},
+	{"script/uv", "CPU time of the first run, a repeated run and one added package, compared with uv run", measureAgainstUV},
 	{"script/cold", "bytes to a new site for a sweep of 20 rows, compared with rsync", measureColdSweeps},
 	{"script/edit/small", "an edit next to one small file, compared with rsync, ssh and cp",
 		measureEdits(scriptData{files: 1, size: 10_000}, scriptData{files: 1, size: 10_000})},
@@ -117,9 +119,10 @@ func run() error {
 	flags.StringVar(&b.bin, "bin", "bin", "`directory` of consort and consort-agent")
 	flags.StringVar(&root, "dir", "",
 		"`directory` for the data, on the disk to measure (default: the temporary directory)")
+	flags.StringVar(&b.earlier, "earlier", "", "`directory` with the programs of an earlier release, for script/uv")
 	flags.BoolVar(&b.quick, "quick", false, "measure for a shorter time, with at most 100,000 jobs")
 	flags.Usage = func() {
-		fmt.Fprintln(flags.Output(), "usage: scripts/bench [--quick] [--dir DIR] [--bin DIR] [SECTION…]")
+		fmt.Fprintln(flags.Output(), "usage: scripts/bench [--quick] [--dir DIR] [--bin DIR] [--earlier DIR] [SECTION…]")
 		fmt.Fprintln(flags.Output(), "\nsections, all by default:")
 		for _, s := range sections {
 			fmt.Fprintf(flags.Output(), "  %-17s %s\n", s.name, s.about)

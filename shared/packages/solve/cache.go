@@ -81,7 +81,12 @@ func (p *Project) Keep(pkg *packages.Package, content io.Reader) error {
 	if pkg.SHA256 = cmp.Or(pkg.SHA256, sum); pkg.SHA256 != sum {
 		return fmt.Errorf("the package file %s has the SHA-256 %s, not %s as expected", pkg.File, sum, pkg.SHA256)
 	}
-	return os.Rename(path, filepath.Join(p.Cache, "packages", sum))
+	kept := filepath.Join(p.Cache, "packages", sum)
+	if err := os.Rename(path, kept); err != nil {
+		return err
+	}
+	p.paths[sum] = kept
+	return nil
 }
 
 func (p *Project) keepFile(pkg *packages.Package, path string) error {
@@ -91,6 +96,11 @@ func (p *Project) keepFile(pkg *packages.Package, path string) error {
 	}
 	defer f.Close()
 	return p.Keep(pkg, f)
+}
+
+// downloader returns a silent project for one download, which can run next to others.
+func (p *Project) downloader() *Project {
+	return &Project{Cache: p.Cache, Note: func(string) {}, list: new(wanted.List), paths: map[string]string{}}
 }
 
 // download brings a file into the cache, unless it is there.

@@ -88,11 +88,21 @@ func (r *resolution) solve(ctx context.Context, pins []pin) ([]choice, error) {
 	return r.solveWith(ctx, pins, r.options())
 }
 
-// solveWith asks uv twice: which of conda's versions cannot stay, and which files are needed besides those that stay.
+// solveWith asks uv which of conda's versions cannot stay. If the answer has packages of conda, it asks again which files
+// are needed besides those that stay.
 func (r *resolution) solveWith(ctx context.Context, pins []pin, options []string) ([]choice, error) {
-	versions, first := r.preferringConda(ctx, r.target, pins, options)
+	entries, first := r.preferringConda(ctx, r.target, pins, options)
 	if first != nil && !isConflict(first) {
 		return nil, first
+	}
+	versions := map[string]string{}
+	for _, entry := range entries {
+		if _, isInConda := r.inConda[entry.Name]; isInConda {
+			versions[entry.Name] = entry.Version
+		}
+	}
+	if first == nil && len(versions) == 0 {
+		return r.choicesIn(entries, r.target)
 	}
 
 	constraints := r.constraints(pins, func(p provision) bool { return cmp.Or(versions[p.Name], p.Version) == p.Version })
@@ -110,27 +120,17 @@ func (r *resolution) prefers(p provision) bool {
 	return p.Name != "packaging" || p.conda == "" || slices.ContainsFunc(r.list.Conda, isForConda)
 }
 
-// preferringConda returns the versions that an installation on top of the conda packages would have.
-func (r *resolution) preferringConda(ctx context.Context, t python, pins []pin, options []string) (map[string]string, error) {
+// preferringConda returns what an installation on top of the conda packages would have.
+func (r *resolution) preferringConda(ctx context.Context, t python, pins []pin, options []string) ([]pylockEntry, error) {
 	var installed []byte
 	for name, p := range r.inConda {
 		if r.prefers(p) {
-			installed = fmt.Appendf(installed, "%s==%s\n", name, p.Version)
+			installed = fmt.Appendf(installed, "[[packages]]\nname = %q\nversion = %q\n", name, p.Version)
 		}
 	}
-	file := filepath.Join(r.dir, "installed.txt") // uv prefers the versions in its output file
-	if err := os.WriteFile(file, installed, 0o600); err != nil {
-		return nil, err
-	}
-
-	options = slices.Concat(r.withFile(options), []string{"--output-file", file, "--no-annotate", "--find-links", fileURL(r.dir)})
-	out, err := r.compile(ctx, t, r.lines, r.constraints(pins, func(provision) bool { return false }), options...)
-	versions := map[string]string{}
-	for _, word := range strings.Fields(string(out)) {
-		name, version, _ := strings.Cut(word, "==")
-		versions[name] = version
-	}
-	return versions, err
+	constraints := r.constraints(pins, func(provision) bool { return false })
+	options = slices.Concat(r.withFile(options), []string{"--find-links", fileURL(r.dir)})
+	return r.compilePreferring(ctx, t, string(installed), r.lines, constraints, options...)
 }
 
 // solveWheels returns a wheel of each package, or else its source archive or repository.
@@ -138,20 +138,31 @@ func (p *Project) solveWheels(
 	ctx context.Context, e *packages.Environment, requirements, constraints []string, options ...string,
 ) ([]choice, error) {
 	target := pythonOf(e)
-	if err := p.openTools(ctx, target); err != nil {
+	if err := p.openSolver(ctx, target); err != nil {
 		return nil, err
 	}
-	out, err := p.compile(ctx, target, requirements, constraints, append(options, "--format=pylock.toml")...)
+	entries, err := p.compile(ctx, target, requirements, constraints, options...)
 	if err != nil {
 		return nil, err
 	}
-	return p.readPylock(out, target)
+	return p.choicesIn(entries, target)
 }
 
 var failedMetadata = lazyregexp.New("Failed to (?:download and )?build\\s+`([\\w.-]+)(?:==([^`]+))?")
 
-// compile runs the solver of uv, after openTools.
-func (p *Project) compile(ctx context.Context, t python, requirements, constraints []string, options ...string) ([]byte, error) {
+// compile runs the solver of uv, after openSolver.
+func (p *Project) compile(
+	ctx context.Context, t python, requirements, constraints []string, options ...string,
+) ([]pylockEntry, error) {
+	return p.compilePreferring(ctx, t, "", requirements, constraints, options...)
+}
+
+const pylockStart = "lock-version = \"1.0\"\ncreated-by = \"consort\"\n"
+
+// compilePreferring prefers the versions in some entries of a pylock.toml.
+func (p *Project) compilePreferring(
+	ctx context.Context, t python, preferred string, requirements, constraints []string, options ...string,
+) ([]pylockEntry, error) {
 	dir, err := p.scratch()
 	if err != nil {
 		return nil, err
@@ -171,16 +182,29 @@ func (p *Project) compile(ctx context.Context, t python, requirements, constrain
 	if len(constraints) > 0 {
 		options = slices.Concat(options, []string{"--constraints", fileURL(limits)})
 	}
+	output := filepath.Join(dir, "pylock.toml") // uv prefers the versions in its output file
 	args := append([]string{
-		"pip", "compile", "--no-header",
+		"pip", "compile", "--no-header", "--output-file", output,
 		"--python-version=" + t.version, "--python-platform=" + t.platform(),
 	}, options...)
-	out, err := p.uv(ctx, noCompilers, args...)
+	out, err := withFittingPython(ctx, p, func() ([]byte, error) {
+		if err := os.WriteFile(output, []byte(pylockStart+cmp.Or(preferred, "packages = []\n")), 0o600); err != nil {
+			return nil, err
+		}
+		return p.uv(ctx, noCompilers, args...)
+	})
 	if err != nil && strings.Contains(err.Error(), noCompiler) { // some backends compile for the metadata
 		out, err = p.uv(ctx, nil, args...)
 	}
-	if err == nil || isOfNetwork(err) {
-		return out, err
+	if err == nil {
+		entries, err := parsePylock(out)
+		for i := range entries {
+			entries[i].resolvePaths(dir)
+		}
+		return entries, err
+	}
+	if isOfNetwork(err) {
+		return nil, err
 	}
 	if m := failedMetadata.FindStringSubmatch(err.Error()); m != nil {
 		failure := p.cannotBuild(m[1], err)
@@ -190,7 +214,7 @@ func (p *Project) compile(ctx context.Context, t python, requirements, constrain
 		}
 		return nil, failure
 	}
-	if strings.Contains(err.Error(), "No solution found") {
+	if strings.Contains(err.Error(), noSolution) {
 		return nil, &conflict{err.Error()}
 	}
 	return nil, err

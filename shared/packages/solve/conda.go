@@ -113,18 +113,39 @@ func (p *Project) solveConda(
 	}, p.channelOptions(), args)...)
 }
 
+const installerSpec = installer + ">=2"
+
 // chooseConda solves the list with further specs. The preferred versions come before the locked ones.
 func (p *Project) chooseConda(ctx context.Context, e *packages.Environment, more []string, preferred []pin) ([]choice, error) {
-	specs := []string{installer + ">=2"}
+	specs := []string{installerSpec}
 	for _, r := range p.list.Conda {
 		specs = append(specs, r.Text)
 	}
-	if len(p.list.Pip) > 0 {
+	specs = append(specs, more...)
+	pins := slices.Concat(preferred, p.condaPins(e.Platform))
+
+	hasWheels := len(p.list.Pip) > 0
+	if hasWheels {
+		if chosen := p.recall(e, pins, specs); has(chosen, "python") && has(chosen, "pip") { // the first wheel is added
+			return chosen, nil
+		}
 		specs = append(specs, "python", "pip")
 	}
-	chosen, err := keeping(slices.Concat(preferred, p.condaPins(e.Platform)), func(pins []pin) ([]choice, error) {
-		return p.solveConda(ctx, e, pins, slices.Concat(specs, more)...)
-	})
+	if chosen := p.recall(e, pins, specs); chosen != nil {
+		return chosen, nil
+	}
+
+	var err error
+	chosen := p.carriedPython(ctx, e, specs, preferred)
+	if chosen == nil {
+		chosen, err = p.solveKeeping(ctx, e, pins, specs)
+	}
+	if err == nil && hasWheels {
+		chosen, err = p.withUV(ctx, e, specs, chosen)
+	}
+	if err == nil {
+		p.remember(e, specs, chosen)
+	}
 	if isConflict(err) && p.loosen(err.Error(), e.Platform) {
 		return p.chooseConda(ctx, e, more, preferred)
 	}
@@ -199,7 +220,7 @@ func (p *Project) condaPins(platform string) (pins []pin) {
 		}
 	}
 	for _, pkg := range slices.Backward(p.locked(platform)) {
-		if pkg.Kind == packages.Conda || pkg.Kind == packages.Installer {
+		if pkg.IsFromConda() {
 			pins = append(pins, pin{pkg.Name, pkg.Version, ""}, pin{pkg.Name, pkg.Version, pkg.Build})
 		}
 	}
@@ -227,7 +248,11 @@ func (p *Project) withChannelLogin(file string) string {
 func (p *Project) downloadConda(ctx context.Context, platform string, all []choice) error {
 	list, remote := "@EXPLICIT\n", map[string]*choice{}
 	for i := range all {
-		if c := &all[i]; !p.has(c.SHA256) && !strings.HasPrefix(c.url, "file:") {
+		c := &all[i]
+		if p.inspected(c.SHA256) != nil {
+			continue
+		}
+		if !p.has(c.SHA256) && !strings.HasPrefix(c.url, "file:") {
 			list, remote[c.File] = list+p.withChannelLogin(c.url)+"\n", c
 		} else if err := p.download(ctx, c); err != nil {
 			return err

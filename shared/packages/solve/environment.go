@@ -104,7 +104,7 @@ func (p *Project) startFrom(ctx context.Context, e packages.Environment, specs [
 	}
 
 	// Pinned versions show the Python before a source archive is touched.
-	if err := p.openTools(ctx, newest); err != nil {
+	if err := p.openSolver(ctx, newest); err != nil {
 		return nil, err
 	}
 	minor, err := p.newestWithWheels(ctx, newest, p.pinned())
@@ -149,7 +149,7 @@ func (p *Project) descend(ctx context.Context, e packages.Environment, specs []s
 
 	// Conda's own build of the needed version fits the other conda packages better than a wheel does.
 	again, err := p.chooseConda(ctx, &e, slices.Concat(specs, []string{"python==" + target.version}), d.replaced)
-	if err != nil || slices.Equal(again, conda) {
+	if err != nil || slices.EqualFunc(again, conda, func(a, b choice) bool { return a.File == b.File }) {
 		return d, err
 	}
 	if better, err := p.complete(ctx, e, again); !isFinal(err) {

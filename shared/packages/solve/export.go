@@ -8,13 +8,10 @@ import (
 
 // UV returns the path of the uv that chooses wheels, for a user who has none. It is installed at its first use.
 func UV(ctx context.Context, note func(text string)) (string, error) {
-	p := &Project{Note: note, list: new(wanted.List)}
+	p := &Project{Note: note, list: new(wanted.List), paths: map[string]string{}}
 	if err := p.chooseCache(); err != nil {
 		return "", err
 	}
 
-	if err := p.openTools(ctx, python{minor: provenPython}); err != nil {
-		return "", err
-	}
-	return p.tools.uv, nil
+	return p.findUV(ctx)
 }

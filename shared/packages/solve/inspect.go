@@ -15,14 +15,16 @@ import (
 	"path/filepath"
 	"strings"
 
+	"consort/shared/ids"
 	"consort/shared/lazyregexp"
 	"consort/shared/packages"
 )
 
 // contents is what a package installs.
 type contents struct {
+	Size          int64 // of the package itself
 	Bytes, Files  int64
-	Distributions []distribution
+	Distributions []distribution `json:",omitempty"`
 }
 
 // distribution is a Python package in a conda package.
@@ -31,23 +33,45 @@ type distribution struct {
 	Extras        string // the lines of its metadata about optional dependencies
 }
 
+// inspected returns what a package of the cache installs, or nil if that is not known. It does not read the package,
+// whose SHA-256 was checked when it arrived, and is checked again before an upload.
+func (p *Project) inspected(sha string) *contents {
+	if !ids.ValidSHA256(sha) {
+		return nil
+	}
+	path := p.Path(packages.Package{SHA256: sha})
+	text, _ := os.ReadFile(path + ".json")
+	var c contents
+	if info, err := os.Stat(path); err != nil || json.Unmarshal(text, &c) != nil || c.Size != info.Size() {
+		return nil
+	}
+	return &c
+}
+
+func (p *Project) noteContents(sha string, c contents) {
+	text, _ := json.Marshal(c)                                                   // it has only plain values
+	_ = os.WriteFile(p.Path(packages.Package{SHA256: sha})+".json", text, 0o600) // or the package is read again
+}
+
 // add adds a package of the cache to an environment, and returns the Python packages in it.
 func (p *Project) add(e *packages.Environment, pkg packages.Package) ([]distribution, error) {
-	path := p.Path(pkg)
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	pkg.Size = info.Size()
-
-	var c contents
-	if known, _ := os.ReadFile(path + ".json"); json.Unmarshal(known, &c) != nil && pkg.Kind != packages.Installer {
-		if c, err = inspect(path, pkg); err != nil {
+	c := p.inspected(pkg.SHA256)
+	if c == nil {
+		info, err := os.Stat(p.Path(pkg))
+		if err != nil {
+			return nil, err
+		}
+		pkg.Size = info.Size()
+		found, err := inspect(p.Path(pkg), pkg)
+		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", pkg.File, err)
 		}
-		known, _ = json.Marshal(c)
-		_ = os.WriteFile(path+".json", known, 0o600) // or it is read again
+		found.Size = pkg.Size
+		p.noteContents(pkg.SHA256, found)
+		c = &found
 	}
+
+	pkg.Size = c.Size
 	if len(c.Distributions) == 1 && !pkg.Is(c.Distributions[0].Name) {
 		pkg.Python = c.Distributions[0].Name
 	}
@@ -70,6 +94,9 @@ func inspect(file string, pkg packages.Package) (c contents, err error) {
 			paths[name] = true
 		}
 		c.Files = int64(len(paths))
+	}
+	if pkg.Kind == packages.Installer {
+		return c, nil
 	}
 	if pkg.Kind == packages.Archive { // only its build would tell
 		return contents{Bytes: 5 * pkg.Size, Files: 200}, nil

@@ -22,12 +22,17 @@ var glibcDependency = lazyregexp.New(`^__glibc >=2\.(\d+)`)
 func (p *Project) noteGlibc(file string, depends []string) {
 	for _, text := range depends {
 		if m := glibcDependency.FindStringSubmatch(text); m != nil {
-			if p.glibcOf == nil {
-				p.glibcOf = map[string]int{}
-			}
-			p.glibcOf[file], _ = strconv.Atoi(m[1])
+			minor, _ := strconv.Atoi(m[1])
+			p.setGlibc(file, minor)
 		}
 	}
+}
+
+func (p *Project) setGlibc(file string, minor int) {
+	if p.glibcOf == nil {
+		p.glibcOf = map[string]int{}
+	}
+	p.glibcOf[file] = minor
 }
 
 // neededGlibc returns the oldest C library on which the files of an environment work.

@@ -16,7 +16,6 @@ import (
 
 	"consort/shared/atomicfile"
 	"consort/shared/packages"
-	"consort/shared/packages/wanted"
 )
 
 // installer is the name of the program, and of its package.
@@ -87,7 +86,7 @@ func (p *Project) installMicromamba(ctx context.Context, program string) error {
 
 	version, _, _ := strings.Cut(micromambaRelease, "-")
 	p.progressf("Downloading micromamba %s, which chooses conda packages, into %s.", version, filepath.Dir(program))
-	silent := &Project{Cache: p.Cache, Note: func(string) {}, list: new(wanted.List), paths: map[string]string{}}
+	silent := p.downloader()
 	c := choice{url: file.url(), Package: packages.Package{File: path.Base(file.url()), SHA256: file.sha256}}
 	if err := silent.download(ctx, &c); err != nil {
 		return err
@@ -116,13 +115,16 @@ func unpackProgram(archive string, pkg packages.Package, to string) error {
 		if path.Base(h.Name) != filepath.Base(to) || path.Base(path.Dir(h.Name)) != "bin" {
 			return nil
 		}
-		err := atomicfile.WriteWith(to, 0o755, func(w io.Writer) error {
-			_, err := io.Copy(w, content)
-			return err
-		})
-		if err != nil {
+		if err := writeProgram(to, content); err != nil {
 			return err
 		}
 		return fs.SkipAll
+	})
+}
+
+func writeProgram(path string, content io.Reader) error {
+	return atomicfile.WriteWith(path, 0o755, func(w io.Writer) error {
+		_, err := io.Copy(w, content)
+		return err
 	})
 }

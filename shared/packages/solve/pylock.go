@@ -72,11 +72,7 @@ func (e *pylockEntry) bestFor(target python) pylockFile {
 	return best
 }
 
-func (p *Project) readPylock(text []byte, target python) (all []choice, err error) {
-	entries, err := parsePylock(text)
-	if err != nil {
-		return nil, err
-	}
+func (p *Project) choicesIn(entries []pylockEntry, target python) (all []choice, _ error) {
 	for _, entry := range entries {
 		c, err := p.choiceOf(entry, target)
 		if err != nil {

@@ -112,8 +112,11 @@ func (r *resolution) get(ctx context.Context, chosen []choice) (wheels []choice,
 // olderPython returns a Python that is worth a try, or 0.
 func (r *resolution) olderPython(ctx context.Context, hasConflict bool) (int, error) {
 	minor, err := r.newestWithWheels(ctx, r.target, r.lacking)
-	if err != nil || minor < r.target.minor {
-		return minor, err
+	if err != nil {
+		return 0, err
+	}
+	if minor < r.target.minor {
+		return minor, nil
 	}
 	for minor--; hasConflict && minor >= oldestPython; minor-- {
 		_, err := r.preferringConda(ctx, r.target.series(minor), nil, r.options())
@@ -147,7 +150,7 @@ func (r *resolution) report(c choice) {
 				c.Name, c.Version, failure.version, r.target)
 		}
 	}
-	if p, isProvided := r.inConda[c.Name]; isProvided && r.prefers(p) {
+	if p, isProvided := r.inConda[c.Name]; isProvided && !r.isOnlyPython() {
 		r.draft.replaced = append(r.draft.replaced, pin{name: p.conda, version: c.Version})
 		r.draft.notef("Note: the wheel of %s %s replaces version %s, which conda installs.",
 			c.Name, c.Version, p.Version)
@@ -163,8 +166,10 @@ func (p *Project) getWheel(ctx context.Context, e *packages.Environment, c *choi
 		c.Package, err = p.wheelOf(ctx, e, wanted.Requirement{Source: c.url, Where: "the dependency " + c.Name})
 		return err
 	}
-	if err := p.download(ctx, c); err != nil {
-		return err
+	if isKnownWheel := strings.HasSuffix(c.File, ".whl") && p.inspected(c.SHA256) != nil; !isKnownWheel {
+		if err := p.download(ctx, c); err != nil {
+			return err
+		}
 	}
 	where := "a dependency"
 	var hashes []string // a package can have a line for each Python

@@ -3,6 +3,7 @@ package solve
 import (
 	"context"
 	_ "embed"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -82,9 +83,13 @@ func (p *Project) addCompilers(ctx context.Context, e *packages.Environment, spe
 		}
 	}
 
-	chosen, err := keeping(pins, func(pins []pin) ([]choice, error) { return p.solveConda(ctx, e, pins, specs...) })
-	if err != nil {
-		return err
+	chosen := p.recall(e, pins, specs)
+	if chosen == nil {
+		var err error
+		if chosen, err = p.solveKeeping(ctx, e, pins, specs); err != nil {
+			return err
+		}
+		p.remember(e, specs, chosen)
 	}
 	if err := p.downloadConda(ctx, e.Platform, chosen); err != nil {
 		return err
@@ -181,8 +186,28 @@ func buildSystemOf(dir string) buildSystem {
 	return doc.System
 }
 
-// buildRequirements returns the requirements that an archive states, and those that its backend asks for.
+// buildRequirements returns the requirements that an archive states, and those that its backend asks for. The cache
+// remembers them.
 func (p *Project) buildRequirements(ctx context.Context, e *packages.Environment, archive packages.Package) ([]string, error) {
+	extra := p.readBuildSettings().extraRequirements(archive.Name, e)
+	key := packages.Fingerprint([]any{archive.SHA256, archive.Variables, pythonOf(e).minor, extra})
+	note := filepath.Join(p.Cache, "packages", "requires-"+key)
+	var lines []string
+	if text, _ := os.ReadFile(note); p.update == nil && json.Unmarshal(text, &lines) == nil {
+		return lines, nil
+	}
+
+	lines, err := p.askForRequirements(ctx, e, archive, extra)
+	if err == nil {
+		text, _ := json.Marshal(lines)       // it has only plain values
+		_ = writeInCache(note, string(text)) // or the backend is asked again
+	}
+	return lines, err
+}
+
+func (p *Project) askForRequirements(
+	ctx context.Context, e *packages.Environment, archive packages.Package, extra []string,
+) ([]string, error) {
 	if err := p.openTools(ctx, pythonOf(e)); err != nil {
 		return nil, err
 	}
@@ -205,7 +230,7 @@ func (p *Project) buildRequirements(ctx context.Context, e *packages.Environment
 	if err := os.WriteFile(script, requiresScript, 0o600); err != nil {
 		return nil, err
 	}
-	needed := slices.Concat(system.Requires, p.readBuildSettings().extraRequirements(archive.Name, e))
+	needed := slices.Concat(system.Requires, extra)
 	stated := filepath.Join(dir, "stated.txt")
 	if err := os.WriteFile(stated, []byte(strings.Join(needed, "\n")), 0o600); err != nil {
 		return nil, err

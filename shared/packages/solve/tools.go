@@ -16,11 +16,15 @@ import (
 
 	"consort/shared/atomicfile"
 	"consort/shared/lazyregexp"
-	"consort/shared/value"
 )
 
 // run runs a program in the definition's folder, and returns its standard output. The error has its messages.
 func (p *Project) run(ctx context.Context, env []string, program string, args ...string) ([]byte, error) {
+	out, _, err := p.runWithMessages(ctx, env, program, args...)
+	return out, err
+}
+
+func (p *Project) runWithMessages(ctx context.Context, env []string, program string, args ...string) ([]byte, string, error) {
 	var messages bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = p.Dir, &messages, time.Second
@@ -29,7 +33,7 @@ func (p *Project) run(ctx context.Context, env []string, program string, args ..
 	if err != nil {
 		err = fmt.Errorf("%s: %s", filepath.Base(program), cmp.Or(strings.TrimSpace(messages.String()), err.Error()))
 	}
-	return out, err
+	return out, messages.String(), err
 }
 
 // scratch makes a temporary folder on the disk of the cache. The caller removes it.
@@ -40,95 +44,181 @@ func (p *Project) scratch() (string, error) {
 	return os.MkdirTemp(p.Cache, "tmp-")
 }
 
-// tools is a conda environment for this machine, which solves and builds wheels.
+// tools are the programs of this machine that choose and build wheels.
 type tools struct {
 	uv, python string
-	minor      int      // of Python
+	minor      int      // of the Python for which they were opened
 	options    []string // that choose the indexes
+
+	// isBorrowed means that python is whichever this machine has. uv needs one even to choose wheels, but it must not build
+	// with it, because a build script can ask for other dependencies in another Python.
+	isBorrowed bool
 }
 
-// openTools sets p.tools, and installs them at their first use.
-func (p *Project) openTools(ctx context.Context, target python) error {
+const uvSpec = "uv>=0.9"
+
+// openSolver sets p.tools for choosing wheels. It installs no Python unless the machine has none.
+func (p *Project) openSolver(ctx context.Context, target python) error {
 	if p.tools != nil && p.tools.minor == target.minor {
 		return nil
 	}
-	version := fmt.Sprintf("3.%d", target.minor)
-	link := filepath.Join(p.Cache, "tools-"+version) // has the folder of a complete installation
-	prefix, _ := os.ReadFile(link)
-	t := toolsIn(string(prefix))
-	if t == nil {
-		p.progressf("Installing uv and Python %s into %s, to choose and build wheels.", version, p.Cache)
-		dir := link + "-" + rand.Text()[:6]
-		args := slices.Concat([]string{"--prefix", dir}, p.channelOptions(), []string{"uv>=0.9", "pip", "python=" + version})
-		if _, err := p.create(ctx, nil, args...); err != nil {
-			return errors.Join(err, os.RemoveAll(dir))
-		}
-		if t = toolsIn(dir); t == nil {
-			return fmt.Errorf("the tools were installed into %s, but uv or Python is missing there", dir)
-		}
-		if err := atomicfile.Write(link, []byte(dir), 0o600); err != nil {
+	if p.installedProgram(toolsName(target), "python") != "" {
+		return p.openTools(ctx, target)
+	}
+
+	uv, err := p.findUV(ctx)
+	if err != nil {
+		return err
+	}
+	borrowed := p.findPython(ctx, uv)
+	if borrowed == "" {
+		return p.openTools(ctx, target)
+	}
+	return p.useTools(&tools{uv: uv, python: borrowed, minor: target.minor, isBorrowed: true})
+}
+
+func toolsName(target python) string { return fmt.Sprintf("tools-3.%d", target.minor) }
+
+// openTools sets p.tools for building wheels, and installs them at their first use.
+func (p *Project) openTools(ctx context.Context, target python) error {
+	if p.tools != nil && p.tools.minor == target.minor && !p.tools.isBorrowed {
+		return nil
+	}
+	name := toolsName(target)
+	if p.installedProgram(name, "uv") == "" || p.installedProgram(name, "python") == "" {
+		p.progressf("Installing uv and Python 3.%d into %s, to choose and build wheels.", target.minor, p.Cache)
+		if err := p.install(ctx, name, uvSpec, "pip", fmt.Sprintf("python=3.%d", target.minor)); err != nil {
 			return err
 		}
 	}
-	t.minor = target.minor
-	settings, err := p.run(ctx, nil, t.python, "-m", "pip", "config", "list")
-	t.options, p.tools = indexOptions(string(settings), p.listOptions()), t
+
+	t := &tools{uv: p.installedProgram(name, "uv"), python: p.installedProgram(name, "python"), minor: target.minor}
+	if t.uv == "" || t.python == "" {
+		return fmt.Errorf("the tools were installed into %s, but uv or Python is missing there", p.Cache)
+	}
+	return p.useTools(t)
+}
+
+func (p *Project) useTools(t *tools) error {
+	settings, err := readPipSettings()
+	t.options = indexOptions(settings, p.listOptions())
+	p.tools = t
 	return err
 }
 
-// toolsIn returns nil if a program is missing.
-func toolsIn(prefix string) *tools {
-	find := func(name string) string {
-		for _, dir := range []string{"bin", ".", "Library/bin", "Scripts"} {
-			if path, err := exec.LookPath(filepath.Join(prefix, dir, name)); err == nil && prefix != "" {
-				return path
-			}
-		}
+// install makes a conda environment for this machine.
+func (p *Project) install(ctx context.Context, name string, specs ...string) error {
+	return p.installWith(name, func(dir string) error {
+		_, err := p.create(ctx, nil, slices.Concat([]string{"--prefix", dir}, p.channelOptions(), specs)...)
+		return err
+	})
+}
+
+// installWith lets fill make an environment in a new folder. A file with its name then has the path of that folder.
+func (p *Project) installWith(name string, fill func(dir string) error) error {
+	link := filepath.Join(p.Cache, name)
+	dir := link + "-" + rand.Text()[:6]
+	if err := fill(dir); err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	return atomicfile.Write(link, []byte(dir), 0o600)
+}
+
+// installedProgram returns the path of a program in an environment of install, or "".
+func (p *Project) installedProgram(environment, name string) string {
+	prefix, err := os.ReadFile(filepath.Join(p.Cache, environment))
+	if err != nil {
 		return ""
 	}
-	if t := (&tools{uv: find("uv"), python: find("python")}); t.uv != "" && t.python != "" {
-		return t
-	}
-	return nil
-}
-
-var (
-	pipSetting = lazyregexp.New(
-		`(?m)^(?::env:|global|install)\.(index-url|extra-index-url|find-links|trusted-host|no-index)='(.*)'`)
-	variable = lazyregexp.New(`\$\{\w+\}`)
-)
-
-// indexOptions joins the options of a list with the settings of pip, which uv does not read. The list overrides pip's
-// variables, and these override its files.
-func indexOptions(pipSettings string, ofList []string) (options []string) {
-	isSet := func(name string) bool {
-		return slices.ContainsFunc(options, func(o string) bool { return o == name || strings.HasPrefix(o, name+"=") })
-	}
-	for _, option := range ofList {
-		if option = variable.ReplaceAllStringFunc(option, os.ExpandEnv); !isSet(option) {
-			options = append(options, option)
+	for _, dir := range []string{"bin", ".", "Library/bin", "Scripts"} {
+		if path, err := exec.LookPath(filepath.Join(string(prefix), dir, name)); err == nil {
+			return path
 		}
 	}
-	for _, m := range pipSetting.FindAllStringSubmatch(pipSettings, -1) { // sorted, so variables come first
-		switch name := "--" + m[1]; {
-		case name == "--index-url" && (isSet(name) || os.Getenv("UV_DEFAULT_INDEX")+os.Getenv("UV_INDEX_URL") != ""):
-		case name == "--no-index":
-			if is, _ := value.ParseBoolean(m[2]); is && !isSet(name) {
-				options = append(options, name)
-			}
-		default:
-			for _, text := range strings.Fields(strings.ReplaceAll(m[2], `\n`, " ")) {
-				if _, err := os.Stat(text); name != "--find-links" || err == nil || strings.Contains(text, "://") {
-					options = append(options, name+"="+text) // pip skips a missing folder, and uv does not
-				}
-			}
+	return ""
+}
+
+var recentUV = lazyregexp.New(`^uv (0\.(9|\d\d+)|[1-9]\d*)\.`) // see uvSpec
+
+// findUV returns the user's uv, unless it is missing or too old. Then it installs one at the first use.
+func (p *Project) findUV(ctx context.Context) (string, error) {
+	if program, err := exec.LookPath("uv"); err == nil {
+		if version, _ := p.run(ctx, nil, program, "--version"); recentUV.Match(version) {
+			return program, nil
 		}
 	}
-	return options
+
+	const name = "tools-uv"
+	if program := p.installedProgram(name, "uv"); program != "" {
+		return program, nil
+	}
+	p.progressf("Installing uv into %s, to choose wheels.", p.Cache)
+	if !p.installCarriedUV(ctx, name) {
+		if err := p.install(ctx, name, uvSpec); err != nil {
+			return "", err
+		}
+	}
+	if program := p.installedProgram(name, "uv"); program != "" {
+		return program, nil
+	}
+	return "", fmt.Errorf("uv was installed into %s, but is missing there", p.Cache)
 }
+
+// findPython returns the path of any Python that uv accepts, or "". The cache remembers it, because the search is slow.
+func (p *Project) findPython(ctx context.Context, uv string) string {
+	note := filepath.Join(p.Cache, "python-for-uv")
+	if known, _ := os.ReadFile(note); exists(string(known)) {
+		return string(known)
+	}
+
+	out, err := p.run(ctx, nil, uv, "python", "find", "--system", "--no-project", "--no-config", "--no-python-downloads")
+	if err != nil {
+		return ""
+	}
+	found := strings.TrimSpace(string(out))
+	_ = writeInCache(note, found) // or it is found again
+	return found
+}
+
+// errNeedsPython means that the answer of uv may depend on the borrowed Python.
+var errNeedsPython = errors.New("uv needs the Python for which it chooses wheels")
+
+// withFittingPython calls try, and if the borrowed Python is not enough, calls it again with the right one.
+func withFittingPython[T any](ctx context.Context, p *Project, try func() (T, error)) (T, error) {
+	result, err := try()
+	if !errors.Is(err, errNeedsPython) {
+		return result, err
+	}
+	if err := p.openTools(ctx, python{minor: p.tools.minor}); err != nil {
+		return result, err
+	}
+	return try()
+}
+
+// forBorrowed has the variables with which uv can ask a Python about itself, but every build fails. uv skips a source
+// archive that this Python is too old for, and only its log says so.
+var forBorrowed = []string{"PYTHONHOME=" + os.DevNull, "RUST_LOG=uv_resolver=warn"}
+
+var resolverWarning = lazyregexp.New(`(?m)^WARN `)
+
+// runUV runs a uv with the Python of p.tools. The error can be errNeedsPython.
+func (p *Project) runUV(ctx context.Context, env []string, program string, args ...string) ([]byte, error) {
+	if p.tools.isBorrowed {
+		env = slices.Concat(env, forBorrowed)
+	}
+	args = slices.Concat(args, []string{"--python", p.tools.python})
+	out, messages, err := p.runWithMessages(ctx, env, program, args...)
+	err = shortenUnreachable(err)
+
+	isAnswer := err == nil || isOfNetwork(err) || strings.Contains(messages, noSolution)
+	if p.tools.isBorrowed && ctx.Err() == nil && (!isAnswer || resolverWarning.MatchString(messages)) {
+		return nil, errNeedsPython
+	}
+	return out, err
+}
+
+const noSolution = "No solution found"
 
 func (p *Project) uv(ctx context.Context, env []string, args ...string) ([]byte, error) {
-	args = slices.Concat(args, []string{"--python", p.tools.python}, p.tools.options)
-	out, err := p.run(ctx, env, p.tools.uv, args...)
-	return out, shortenUnreachable(err)
+	return p.runUV(ctx, env, p.tools.uv, slices.Concat(args, p.tools.options)...)
 }

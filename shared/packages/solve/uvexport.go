@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// exported returns the packages of p.list.UV for all platforms, with absolute paths. It must be called after openTools.
-func (p *Project) exported(ctx context.Context) (entries []pylockEntry, err error) {
+// exported returns the packages of p.list.UV for all platforms, with absolute paths. It must be called after openSolver.
+func (p *Project) exported(ctx context.Context) (_ []pylockEntry, err error) {
 	if p.pylock != nil {
 		return p.pylock, nil
 	}
@@ -21,7 +21,12 @@ func (p *Project) exported(ctx context.Context) (entries []pylockEntry, err erro
 	if p.list.UV.IsPylock {
 		return p.ownEntries()
 	}
+	p.pylock, err = withFittingPython(ctx, p, func() ([]pylockEntry, error) { return p.exportCopy(ctx) })
+	return p.pylock, err
+}
 
+// exportCopy lets uv work in a copy of the project.
+func (p *Project) exportCopy(ctx context.Context) ([]pylockEntry, error) {
 	root, err := p.scratch()
 	if err != nil {
 		return nil, err
@@ -35,14 +40,11 @@ func (p *Project) exported(ctx context.Context) (entries []pylockEntry, err erro
 	project := p.list.UV
 	switch {
 	case project.Lock == "":
-		entries, err = p.exportUnlocked(ctx, root)
+		return p.exportUnlocked(ctx, root)
 	case slices.Contains(project.Options, "--frozen"), slices.Contains(project.Options, "--locked"):
-		entries, err = p.export(ctx, root)
-	default:
-		entries, err = p.exportCurrent(ctx, root)
+		return p.export(ctx, root)
 	}
-	p.pylock = entries
-	return entries, err
+	return p.exportCurrent(ctx, root)
 }
 
 // exportCurrent needs no network for a lock file that is up to date, be it for uv's indexes or for those of pip.
@@ -66,7 +68,7 @@ func (p *Project) uvPaths() (file, lock string) {
 func (p *Project) export(ctx context.Context, root string, options ...string) ([]pylockEntry, error) {
 	file, lock := p.uvPaths()
 	dir := below(root, filepath.Dir(lock))
-	args := []string{"export", "--format=pylock.toml", "--no-header", "--directory", dir, "--python", p.tools.python}
+	args := []string{"export", "--format=pylock.toml", "--no-header", "--directory", dir}
 	if p.list.UV.IsScript {
 		args = append(args, "--script", below(root, file))
 	} else {
@@ -103,11 +105,11 @@ func (p *Project) runUsersUV(ctx context.Context, args []string) ([]byte, error)
 	env := []string{"DIST_EXTRA_CONFIG=" + settings, "UV_FROZEN=0", "UV_LOCKED=0"}
 
 	program, _ := exec.LookPath("uv")
-	out, err := p.run(ctx, env, cmp.Or(program, p.tools.uv), args...)
+	out, err := p.runUV(ctx, env, cmp.Or(program, p.tools.uv), args...)
 	if err != nil && program != "" && strings.Contains(err.Error(), "try '--help'") {
-		out, err = p.run(ctx, env, p.tools.uv, args...)
+		out, err = p.runUV(ctx, env, p.tools.uv, args...)
 	}
-	return out, shortenUnreachable(err)
+	return out, err
 }
 
 // copyForUV gives uv a place where it can update the lock file, and ask build backends for metadata.
@@ -167,7 +169,7 @@ func (p *Project) exportUnlocked(ctx context.Context, root string) ([]pylockEntr
 		}
 	}
 
-	args := []string{"lock", "--script", below(root, file), "--python", p.tools.python}
+	args := []string{"lock", "--script", below(root, file)}
 	if p.update != nil && len(p.update.Names) == 0 {
 		args = append(args, "--upgrade")
 	}

@@ -105,10 +105,9 @@ func (p *Project) evaluate(ctx context.Context, target python, markers []string)
 		return holds, nil
 	}
 
-	out, err := p.compile(ctx, target, lines, nil, "--no-deps", "--no-config", "--no-annotate", "--offline")
-	holding := strings.Fields(string(out))
+	holding, err := p.compile(ctx, target, lines, nil, "--no-deps", "--no-config", "--offline")
 	for marker, name := range names {
-		holds[marker] = slices.Contains(holding, name)
+		holds[marker] = slices.ContainsFunc(holding, func(e pylockEntry) bool { return e.Name == name })
 	}
 	return holds, err
 }
@@ -232,7 +231,7 @@ func (p *Project) fetchExported(
 		return missing, nil
 	}
 	target := pythonOf(e)
-	if err := p.openTools(ctx, target); err != nil {
+	if err := p.openSolver(ctx, target); err != nil {
 		return missing, err
 	}
 	entries, err := p.exportedFor(ctx, target)

@@ -28,7 +28,7 @@ func (p *Project) addWheels(ctx context.Context, d *draft, provided []provision)
 	defer os.RemoveAll(dir)
 	r := &resolution{Project: p, draft: d, target: pythonOf(&d.Environment), dir: dir, inConda: map[string]provision{}}
 	if p.list.UV != nil {
-		if err := p.openTools(ctx, r.target); err != nil {
+		if err := p.openSolver(ctx, r.target); err != nil {
 			return err
 		}
 		if d.older, err = r.olderPython(ctx, false); err != nil {
@@ -47,8 +47,10 @@ func (p *Project) addWheels(ctx context.Context, d *draft, provided []provision)
 	if failure != nil && !isFinal(failure) {
 		return failure
 	}
-	if d.older, err = r.olderPython(ctx, isConflict(failure)); err != nil {
-		return err
+	if staysLocked := failure == nil && p.isLocked(d.Platform, r.target); !staysLocked {
+		if d.older, err = r.olderPython(ctx, isConflict(failure)); err != nil {
+			return err
+		}
 	}
 	if failure != nil {
 		if order := r.indexOrder(); order != "" && isConflict(failure) {
@@ -107,7 +109,7 @@ func (r *resolution) prepare(ctx context.Context, provided []provision) (err err
 		}
 		r.inConda[p.Name] = p
 	}
-	return r.openTools(ctx, r.target)
+	return r.openSolver(ctx, r.target)
 }
 
 // overrideURLs makes uv take the copy of a package with a URL, also where the metadata of the user's project name that URL.
