@@ -148,13 +148,13 @@ func isFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// findPrograms sets Programs to those of some files of a layer that name a program of a prefix.
+// findPrograms sets Programs to those of some files of a layer that name a program or the Python modules of a prefix.
 func (in *Installation) findPrograms(dir, prefix string, files []string) error {
 	in.Programs, in.ProgramsOf = nil, prefix
 	for _, name := range files {
 		err := readInstalled(dir, name, func(f io.Reader) error {
 			text, err := readText(f)
-			if bytes.Contains(text, []byte(prefix+"/bin/")) {
+			if bytes.Contains(text, []byte(prefix+"/bin/")) || bytes.Contains(text, []byte(prefix+"/lib/python")) {
 				in.Programs = append(in.Programs, name)
 			}
 			return err

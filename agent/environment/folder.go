@@ -45,7 +45,7 @@ type Installation struct {
 	Wheels []string `json:"wheels,omitempty"` // a layer for each package of pip, in the order of the lock
 	New    []string `json:"new,omitempty"`    // those of its layers that it is installing
 
-	// For a layer: its text files that name a program of the prefix ProgramsOf, such as the Python in a line "#!".
+	// For a layer: its text files that lead to the programs or modules of the prefix ProgramsOf, as a line "#!" does.
 	Programs   []string `json:"programs,omitempty"`
 	ProgramsOf string   `json:"programsOf,omitempty"`
 

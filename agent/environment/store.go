@@ -364,6 +364,7 @@ func (s *Store) complete(ctx context.Context, r *Request, in *Installation) erro
 	}
 	*in = done
 	_ = r.removeJob(in.Name) // or it goes with the environment
+	wake.Up(s.Abandoned)     // it may extend another one
 	s.Logger.Info("installed packages", "code", r.Code, "folder", r.dir(in.Name), "bytes", in.Bytes, "files", in.Files)
 	return nil
 }

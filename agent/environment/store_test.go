@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -192,5 +193,92 @@ func TestInstallationWithBatchJobIsNoRubbish(t *testing.T) {
 		s.end("job")
 		s.start("job", "b")
 		s.want(2, "b", "queued")
+	})
+}
+
+// layered stores an environment of 10 bytes on a base of 100, with wheels of 30 each.
+func (s *site) layered(name string, wheels ...string) Installation {
+	in := Installation{Name: name + "-aaaaaa", Code: name, State: "installed", Bytes: 10, Base: "000000ba-aaaaaa"}
+	all := []Installation{{Name: in.Base, Code: "base", State: "installed", Bytes: 100}}
+	for _, wheel := range wheels {
+		in.Wheels = append(in.Wheels, "w0000000"+wheel+"-aaaaaa")
+		all = append(all, Installation{Name: in.Wheels[len(in.Wheels)-1], State: "installed", Bytes: 30})
+	}
+	for _, one := range append(all, in) {
+		time.Sleep(time.Second)
+		err := errors.Join(s.save(&one), os.MkdirAll(s.dir(one.Name), 0o700), os.Chtimes(s.record(one.Name), time.Now(), time.Now()))
+		if err != nil {
+			s.Fatal(err)
+		}
+	}
+	return in
+}
+
+func TestLayersStayWhileTheyAreNeeded(t *testing.T) {
+	inSite(t, func(s *site) {
+		wantLeft := func(when string, want ...string) {
+			t.Helper()
+			var got []string
+			entries, _ := os.ReadDir(s.Dir)
+			for _, entry := range entries {
+				if entry.IsDir() {
+					got = append(got, strings.ReplaceAll(strings.TrimSuffix(entry.Name(), "-aaaaaa"), "0", ""))
+				}
+			}
+			if !slices.Equal(got, want) || len(entries) != 2*len(want) {
+				t.Fatalf("%s, the site has %v, want %v", when, entries, want)
+			}
+		}
+		s.layered("00000001", "a", "b")
+		second := s.layered("00000002", "b", "c")
+		if err := s.Remove(second.Base); !errors.Is(err, ErrIsBase) || !errors.Is(err, ErrInUse) {
+			t.Errorf("removing a base gives %v, want ErrIsBase", err)
+		}
+
+		for _, c := range []struct {
+			limit int64
+			next  Installation
+			left  []string
+			err   error
+		}{
+			{210, Installation{}, []string{"1", "2", "ba", "wa", "wb", "wc"}, nil}, // the shared wheel counts once
+			{100, Installation{Bytes: 1, Base: second.Base}, []string{"1", "2", "ba", "wa", "wb", "wc"}, ErrInUse},
+			{209, Installation{}, []string{"2", "ba", "wb", "wc"}, nil},
+			{135, Installation{Bytes: 5, Base: second.Base, Wheels: second.Wheels[1:]}, []string{"ba", "wc"}, nil},
+			{99, Installation{}, nil, nil},
+		} {
+			if err := s.makeRoom(&c.next, &packages.Offer{MaxBytes: c.limit}); !errors.Is(err, c.err) {
+				t.Errorf("a limit of %d gives %v, want %v", c.limit, err, c.err)
+			}
+			wantLeft(fmt.Sprint("with a limit of ", c.limit), c.left...)
+		}
+	})
+}
+
+func TestExtendedEnvironmentIsRemoved(t *testing.T) {
+	inSite(t, func(s *site) {
+		install := func(name, code string, wheels ...string) {
+			in := s.layered(name, wheels...)
+			in.Code, in.Began = code, time.Now()
+			if err := errors.Join(s.save(&in), os.Chtimes(s.record(in.Name), in.Began, in.Began)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		install("00000001", "fit@1", "a")
+		install("00000002", "plot@1", "a")
+		install("00000003", "fit@2", "c")
+		install("00000004", "fit@3", "a", "b")
+		install("00000005", "fit@4", "b") // it is needed again
+		s.RemoveUnwanted(s.Context(), s.Folder)
+
+		var left []string
+		all, err := s.List("")
+		for _, in := range all {
+			left = append(left, in.Code)
+		}
+		slices.Sort(left)
+		if want := []string{"base", "fit@2", "fit@3", "fit@4", "plot@1"}; !slices.Equal(left, want) {
+			t.Errorf("the site has %v (%v), want %v", left, err, want)
+		}
 	})
 }

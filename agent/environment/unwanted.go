@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 
 	"consort/agent/batch"
@@ -12,7 +14,8 @@ import (
 )
 
 // RemoveUnwanted stops the installations for which no attempt waits any more, because their jobs were aborted or have
-// moved. It removes each one when its batch job has ended. If ctx ends first, a later call continues.
+// moved. It removes each one when its batch job has ended. If ctx ends first, a later call continues. It also removes the
+// environments that were extended.
 func (s *Store) RemoveUnwanted(ctx context.Context, f Folder) {
 	all, _ := f.List("") // the attempts report an error
 	var removals sync.WaitGroup
@@ -23,9 +26,22 @@ func (s *Store) RemoveUnwanted(ctx context.Context, f Folder) {
 				s.cancelAndRemove(ctx, f, in.Name)
 			})
 		}
+		if slices.ContainsFunc(all, in.isExtendedBy) {
+			_ = f.Remove(in.Name) // a job may still use it
+		}
 	}
 	removals.Wait()
 	s.Refresh(f)
+}
+
+// isExtendedBy reports whether wheels were added to the code of an environment, and no job has asked for that since. Its
+// folders then take room for nothing: all its layers stay, so it can be linked again without a batch job.
+func (in *Installation) isExtendedBy(later Installation) bool {
+	code, _, _ := strings.Cut(in.Code, "@")
+	areComplete := in.State == siteapi.Installed && later.State == siteapi.Installed && in.Name != later.Name
+	isOfCode := strings.HasPrefix(later.Code, code+"@") && in.Base != "" && in.Base == later.Base
+	isLacking := func(wheel string) bool { return !slices.Contains(later.Wheels, wheel) }
+	return areComplete && isOfCode && later.Began.After(in.Used) && !slices.ContainsFunc(in.Wheels, isLacking)
 }
 
 // giveUp reports whether nobody wants an unfinished installation. Then no attempt continues it from now on.

@@ -143,30 +143,37 @@ func (r *runs) report(b *bench, figure string) {
 	addMultiple(&b.table, "  its wall time", own.wall, peer.wall, ms)
 }
 
-// compareFirstOfAll measures a new user at a new site.
+// compareFirstOfAll measures new users at new sites, in turns with the earlier release.
 func (b *bench) compareFirstOfAll(ctx context.Context) error {
-	first := func(bin string) (used time.Duration, err error) {
-		err = b.withUVSite(ctx, bin, func(s *uvSite) error {
-			script, err := s.write(pipProjects[0])
+	bins := []string{b.bin}
+	if b.earlier != "" {
+		bins = append(bins, b.earlier)
+	}
+	used := map[string]costs{}
+	for range choose(b.quick, 1, 3) {
+		for _, bin := range bins {
+			err := b.withUVSite(ctx, bin, func(s *uvSite) error {
+				script, err := s.write(pipProjects[0])
+				if err != nil {
+					return err
+				}
+				first, err := s.runConsort(ctx, script)
+				used[bin] = append(used[bin], first)
+				return err
+			})
 			if err != nil {
 				return err
 			}
-			c, err := s.runConsort(ctx, script)
-			used = c.cpu
-			return err
-		})
-		return used, err
+		}
 	}
 
 	const figure = "astropy: first run of all, CPU"
-	own, err := first(b.bin)
-	if err != nil || b.earlier == "" {
-		b.table.addFigure(figure, ms(own))
-		return err
+	if b.earlier == "" {
+		b.table.addFigure(figure, ms(used[b.bin].median().cpu))
+	} else {
+		addMultiple(&b.table, figure+"; ceiling: the earlier release", used[b.bin].median().cpu, used[b.earlier].median().cpu, ms)
 	}
-	earlier, err := first(b.earlier)
-	addMultiple(&b.table, figure+"; ceiling: the earlier release", own, earlier, ms)
-	return err
+	return nil
 }
 
 func (s *uvSite) compare(ctx context.Context, b *bench, p pipProject) error {

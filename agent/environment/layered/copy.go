@@ -34,7 +34,7 @@ func copyFile(to, from string, info fs.FileInfo) error {
 	return os.Chtimes(to, time.Time{}, info.ModTime())
 }
 
-// copyProgram makes a text name the programs of another prefix.
+// copyProgram makes a text name another prefix.
 func copyProgram(to, from string, info fs.FileInfo, oldPrefix, newPrefix string) error {
 	if info.Size() > MaxProgram {
 		return &Conflict{fmt.Sprintf("the script %.200q is larger than %d MiB", info.Name(), MaxProgram>>20)}
@@ -43,7 +43,7 @@ func copyProgram(to, from string, info fs.FileInfo, oldPrefix, newPrefix string)
 	if err != nil {
 		return err
 	}
-	text = bytes.ReplaceAll(text, []byte(oldPrefix+"/bin/"), []byte(newPrefix+"/bin/"))
+	text = bytes.ReplaceAll(text, []byte(oldPrefix), []byte(newPrefix))
 	return write(to, bytes.NewReader(text), info.Mode())
 }
 

@@ -3,7 +3,7 @@
 //
 //   - Each file of a wheel is a hard link, as in an environment of uv. So wheels find each other's libraries.
 //   - A folder of the base is a symbolic link, unless the wheels change something in it.
-//   - A text that names a program of the base, such as a script's first line, is a copy that names the environment's.
+//   - A text that leads to the base's programs or modules, such as a script, is a copy that leads to the environment's.
 //   - Where two layers have a file, the upper one wins. A wheel replaces the base's distribution of its name.
 //
 // The layers can have links that the code of a package has made. None is followed.
@@ -23,7 +23,7 @@ import (
 // Layer is a prefix with installed packages.
 type Layer struct {
 	Prefix     string
-	Programs   []string // its text files that name a program of the prefix ProgramsOf
+	Programs   []string // its text files that lead to the programs or modules of the prefix ProgramsOf
 	ProgramsOf string
 }
 

@@ -50,7 +50,7 @@ func TestDependenciesOfProject(t *testing.T) {
 		cd scripts; consort run --dry-run a.py; ls ..`, "Dependencies: ../setup.py", "!egg-info")
 
 	u.want(125, "consort run --packages current bands.py", "no environment is active")
-	u.ok(uv+`venv --python $XDG_CACHE_HOME/consort/tools-*/bin/python ~/venv; . ~/venv/bin/activate
+	u.ok(uv+`venv --python "$(ls ~/.local/state/consort/dev/agent/packages/*/*/env/bin/python | head -n 1)" ~/venv; . ~/venv/bin/activate
 		`+uv+"pip install tabulate"+wheels+`
 		consort run --packages current bands.py`, table, "the active environment")
 }
@@ -60,7 +60,7 @@ func TestStatedPython(t *testing.T) {
 	uv := testenv.NeedProjectTools(t) + "/uv -q --offline "
 	u := atDev(t, testenv.NeedChannel(t)...)
 	u.ok(`echo 'import sys; print("Python %d.%d." % sys.version_info[:2])' >w.py; echo tabulate >requirements.txt
-		consort run --dry-run w.py; ln -s $XDG_CACHE_HOME/consort/tools-*/bin/python ~/python
+		micromamba create -qy --no-pyc -p ~/env python=3.13; ln -s ~/env/bin/python ~/python
 		printf '[project]\nname = "paper"\nversion = "1"\nrequires-python = "<3.13"\ndependencies = []\n' >pyproject.toml`)
 	u.ok("consort run w.py", "Python 3.12.", "Dependencies: requirements.txt")
 	u.want(125, "sed -i 's/<3.13/>=3.99/' pyproject.toml; consort run w.py", "requires-python is >=3.99")

@@ -161,6 +161,28 @@ func TestInstallationIsInterrupted(t *testing.T) {
 	o.wantInstallations("cluster", 2)
 }
 
+// Whenever the agent is killed, the job gets a whole environment, and nothing else stays.
+func TestLayersAreInterrupted(t *testing.T) {
+	testenv.Soak(t)
+	o := newIsland(t)
+	o.publish("fit")
+	for name, failpoint := range map[string]string{
+		"cluster": "agent-between-layers", "here": "agent-after-install-before-record",
+	} {
+		site := o.site[name]
+		site.agent.stop()
+		killed := launch(t, failpoint, slices.Concat(site.enter, []string{site.program, "run", "--config", site.configFile()})...)
+		job := o.submit("fit --site " + name)
+		killed.wait()
+		o.startSite(site, o.programs)
+		if got := o.result(job); !strings.HasPrefix(got, "first 2451544.5 ") {
+			t.Errorf("the job at %s gives %q, want the result of its packages", name, got)
+		}
+		o.says(`grep -c '"installing"' `+name+"/state/audit.jsonl", "1")
+		o.until(o.agentOf(name)+"packages rm --unused; ls "+name+"/packages/* | wc -l | sed 's/^/left:/'", "left:0")
+	}
+}
+
 func TestInstallationFails(t *testing.T) {
 	testenv.Soak(t)
 	o := newIsland(t)

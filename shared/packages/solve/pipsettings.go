@@ -58,6 +58,9 @@ func pipFiles() []string {
 	return append(ofMachine, ofUser...)
 }
 
+// commentLine may also stand between the lines of a value.
+var commentLine = lazyregexp.New(`(?m)^[ \t]*[#;].*\n`)
+
 // readPipSettings returns pip's variables first, and then the sections [install] and [global] of its files.
 func readPipSettings() (settings []pipSetting, _ error) {
 	inFiles := map[[2]string]string{} // by section and name
@@ -67,7 +70,7 @@ func readPipSettings() (settings []pipSetting, _ error) {
 			continue // as in pip; most do not exist
 		}
 		options := ini.LoadOptions{AllowPythonMultilineValues: true, IgnoreInlineComment: true, InsensitiveKeys: true}
-		file, err := ini.LoadSources(options, text)
+		file, err := ini.LoadSources(options, commentLine.ReplaceAllLiteral(text, nil))
 		if err != nil {
 			return nil, fmt.Errorf("%s is not a valid configuration file of pip; check it with: pip config list", path)
 		}
@@ -112,9 +115,6 @@ func indexOptions(settings []pipSetting, ofList []string) (options []string) {
 			}
 		default:
 			for text := range strings.FieldsSeq(setting.text) {
-				if strings.HasPrefix(text, "#") { // a line of a longer value
-					continue
-				}
 				if _, err := os.Stat(text); name != "--find-links" || err == nil || strings.Contains(text, "://") {
 					options = append(options, name+"="+text) // pip skips a missing folder, and uv does not
 				}

@@ -123,7 +123,7 @@ func testVersions(a *author) {
 		isAsUV                   bool
 	}{
 		{list: "pip: [arr==1, drift<3]", want: "3.12 arr==1 drift==2", isAsUV: true},
-		{list: "pip: [sky, aged]", want: "3.12 aged==2 arr==1 setuptools==30 sky==1", note: "replaces version", isAsUV: true},
+		{list: "pip: [sky, aged]", want: "3.12 aged==2 arr==1 setuptools==30 sky==1", isAsUV: true},
 		{list: "pip: [closed, setuptools==30]", python: "~=3.10", want: "3.12 closed==1 setuptools==30"},
 		{list: "pip: [drift, --prefer-binary]", python: "3.12", want: "3.12 drift==0.9"},
 		{list: "plot, pip: [py-base, late]", want: "3.13 base==2 late==2 plot==1", note: "so the site builds it"},
@@ -165,6 +165,9 @@ func (a *author) compareWithUV(p *Project) {
 		list += r.Text + "\n"
 	}
 	a.write(a.dir+"/uv.txt", list)
+	if err := p.openTools(a.Context(), python{minor: p.tools.minor}); err != nil {
+		a.Fatal(err)
+	}
 	out, err := p.uv(a.Context(), nil, "pip", "compile", "uv.txt", "--no-header", "--no-annotate")
 	if got := strings.Fields(versions(p))[1:]; err != nil || !slices.Equal(got, strings.Fields(string(out))) {
 		a.Errorf("the lock has %s, want the choice of uv: %s (%v)", got, out, err)

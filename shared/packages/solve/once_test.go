@@ -1,0 +1,126 @@
+package solve
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"consort/shared/packages"
+)
+
+// countSolves returns a function that tells how often micromamba has solved or installed since its last call.
+func (a *author) countSolves() func() int {
+	program, _ := exec.LookPath(installer)
+	dir := a.TempDir()
+	a.write(dir+"/"+installer, "#!/bin/sh\necho \"$1\" >>"+dir+"/calls\nexec "+program+" \"$@\"\n")
+	a.run(dir, "chmod", "+x", installer)
+	a.Setenv("PATH", dir+":/usr/bin:/bin")
+	return func() int {
+		calls, _ := os.ReadFile(dir + "/calls")
+		os.Remove(dir + "/calls")
+		return strings.Count(string(calls), "create")
+	}
+}
+
+// carryChannel replaces the carried solutions by those of the tests' channel.
+func (a *author) carryChannel() {
+	before := carriedSolutions
+	a.Cleanup(func() { carriedSolutions = before })
+	cache := a.TempDir()
+	all := appendSolution(a.T, nil, cache, packages.X86, installerSpec, uvSpec, "pip", "python=3.13")
+	all = appendSolution(a.T, all, cache, packages.X86, uvSpec)
+	carriedSolutions = func() []carriedSolution { return all }
+}
+
+func TestWheelsNeedNoCondaSolver(t *testing.T) {
+	a := newAuthor(t)
+	withLab := os.Getenv("CONDA_CHANNELS")
+	t.Setenv("CONDA_CHANNELS", "conda-forge")
+	a.carryChannel()
+	solves := a.countSolves()
+	want := func(table string, update *Update, locked string, wantSolves bool) {
+		t.Helper()
+		a.want(table, update, locked)
+		if got := solves(); (got > 0) != wantSolves {
+			t.Errorf("%s has started micromamba %d times, want that it solves: %t", table, got, wantSolves)
+		}
+	}
+	for _, name := range []string{"walk", "fit", "plot"} {
+		a.releaseWheel(name, "1", "")
+	}
+
+	want("pip = ['walk']", nil, "walk1", false)
+	want("pip = ['walk', 'fit']", nil, "fit1 walk1", false)
+	if pythons, _ := filepath.Glob(a.cache + "/tools-*/bin/python"); pythons != nil {
+		t.Errorf("got %v, want no Python for choosing wheels", pythons)
+	}
+	want("pip = ['walk', 'fit']", new(Update), "fit1 walk1", true)
+
+	// The user prefers another channel.
+	t.Setenv("CONDA_CHANNELS", withLab)
+	os.Remove(a.dir + "/" + packages.LockFile)
+	want("pip = ['walk']", nil, "walk1", true)
+
+	want("conda = ['python', 'base']", nil, "base1", true)
+	want("conda = ['python', 'base']\npip = ['walk']", nil, "base1 walk1", false)
+	want("conda = ['python', 'base']\npip = ['walk', 'fit']", nil, "base1 fit1 walk1", false)
+	a.release("base", "2")
+	want("conda = ['python', 'base>1']\npip = ['walk', 'fit']", nil, "base2 fit1 walk1", true)
+	want("conda = ['python', 'base>1']\npip = ['plot']", nil, "base2 plot1", false)
+
+	// With the system's Python, which is older, uv would skip the newest version.
+	a.releaseWheel("late", "1", "")
+	a.pack(a.served+"/simple/late/late-2.tar.gz", map[string]string{"late-2/setup.py": setup("late", "2", "")})
+	a.write(a.served+"/simple/late/index.html", `<a href="late-1-py3-none-any.whl">late-1-py3-none-any.whl</a>
+		<a href="late-2.tar.gz" data-requires-python="&gt;=3.13">late-2.tar.gz</a>`)
+	want("pip = ['late']", nil, "late2", true)
+}
+
+func TestCarriedSolutions(t *testing.T) {
+	for specs, want := range map[string]string{
+		"python pip":                   "3.15 3.14 3.13 3.12 3.11 3.10",
+		"python=3.12":                  "3.12",
+		"python>=3.14":                 "3.15 3.14",
+		"python>=3.7,<3.12.0a0 python": "3.11 3.10",
+		"python=3.12.0":                "",
+		"python=3.13=*_cp313t":         "",
+		"python numpy":                 "",
+	} {
+		for _, platform := range []string{packages.X86, packages.ARM} {
+			var got []string
+			for _, s := range carriedSolutions() {
+				if s.Platform == platform && s.fits(strings.Fields(specs)) && has(s.choices(), "uv") {
+					got = append(got, pythonAmong(packages.Environment{}, s.choices()).version[:4])
+				}
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("%s on %s gives the Pythons %v, want %s", specs, platform, got, want)
+			}
+		}
+	}
+}
+
+func TestSettingsOfPip(t *testing.T) {
+	a := &author{T: t, dir: t.TempDir()}
+	for _, name := range []string{"UV_DEFAULT_INDEX", "UV_INDEX_URL", "PIP_INDEX_URL", "PIP_FIND_LINKS", "PIP_NO_INDEX"} {
+		t.Setenv(name, "")
+	}
+	t.Setenv("PIP_EXTRA_INDEX_URL", "https://a https://b")
+	t.Setenv("PIP_CONFIG_FILE", a.dir+"/pip.conf")
+	const text = "# The mirror\n[global]\nindex-url = https://global\nFind_Links =\n  https://c/#d\n  # https://not this\n  /missing\n" +
+		"\n[install]\nindex-url: https://ada:p;w@install\nno-index = no\n[freeze]\ntrusted-host = other\n"
+	want := []string{
+		"--extra-index-url=https://a", "--extra-index-url=https://b", "--index-url=https://ada:p;w@install",
+		"--find-links=https://c/#d",
+	}
+	for _, saved := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
+		a.write(a.dir+"/pip.conf", saved)
+		settings, err := readPipSettings()
+		if got := indexOptions(settings, nil); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q gives %q (%v), want %q", saved, got, err, want)
+		}
+	}
+}
