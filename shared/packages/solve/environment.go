@@ -149,7 +149,7 @@ func (p *Project) descend(ctx context.Context, e packages.Environment, specs []s
 
 	// Conda's own build of the needed version fits the other conda packages better than a wheel does.
 	again, err := p.chooseConda(ctx, &e, slices.Concat(specs, []string{"python==" + target.version}), d.replaced)
-	if err != nil || slices.EqualFunc(again, conda, func(a, b choice) bool { return a.File == b.File }) {
+	if err != nil || !slices.ContainsFunc(d.replaced, func(wanted pin) bool { return !wanted.isBrokenBy(again) }) {
 		return d, err
 	}
 	if better, err := p.complete(ctx, e, again); !isFinal(err) {

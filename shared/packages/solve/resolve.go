@@ -151,7 +151,10 @@ func (r *resolution) report(c choice) {
 		}
 	}
 	if p, isProvided := r.inConda[c.Name]; isProvided && !r.isOnlyPython() {
-		r.draft.replaced = append(r.draft.replaced, pin{name: p.conda, version: c.Version})
+		isSame := func(locked packages.Package) bool { return locked.SHA256 == c.SHA256 }
+		if !slices.ContainsFunc(r.locked(r.draft.Platform), isSame) { // otherwise conda was asked for it before
+			r.draft.replaced = append(r.draft.replaced, pin{name: p.conda, version: c.Version})
+		}
 		r.draft.notef("Note: the wheel of %s %s replaces version %s, which conda installs.",
 			c.Name, c.Version, p.Version)
 	}

@@ -169,7 +169,7 @@ func TestOnlyListedArchivesAreOfIndex(t *testing.T) {
 		[[packages]]
 		name = "named"
 		archive.url = "https://example.org/named-1.tar.gz"`
-	all, err := new(Project).readPylock([]byte(lock), python{})
+	all, err := readPylock([]byte(lock), python{})
 	if err != nil || !all[0].isOfIndex || all[1].isOfIndex {
 		t.Errorf("got %+v, %v; want that only the first archive is of an index", all, err)
 	}
@@ -198,4 +198,12 @@ func TestLockOfUVWinsOverCachedLock(t *testing.T) {
 	if got, _ := a.lockStep(sweep); !bytes.Equal(got, earlier) {
 		t.Errorf("a stored sweep has %s, want its earlier lock", got)
 	}
+}
+
+func readPylock(text []byte, target python) ([]choice, error) {
+	entries, err := parsePylock(text)
+	if err != nil {
+		return nil, err
+	}
+	return new(Project).choicesIn(entries, target)
 }
