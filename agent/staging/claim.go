@@ -11,13 +11,15 @@ import (
 // Claim stands for a job that has cached files as inputs. The zero value protects no file.
 type Claim struct{ isHeld atomic.Bool }
 
-// Preparing notes that the job is about to copy its files.
-func (c *Claim) Preparing() { c.isHeld.Store(true) }
+// Preparing notes that the job is about to copy its files. The claim may be nil.
+func (c *Claim) Preparing() { c.hold(true) }
 
 // Release notes that the job has its own copies, or must begin again. The claim may be nil.
-func (c *Claim) Release() {
+func (c *Claim) Release() { c.hold(false) }
+
+func (c *Claim) hold(is bool) {
 	if c != nil {
-		c.isHeld.Store(false)
+		c.isHeld.Store(is)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"consort/agent/unpack"
 	"consort/shared/definition"
 	"consort/shared/retry"
+	"consort/shared/room"
 	"consort/shared/siteapi"
 	"consort/shared/testenv"
 )
@@ -127,5 +128,13 @@ func TestFailuresHaveCodeAndReleasedWords(t *testing.T) {
 		if !ok || f.Code != want || siteapi.FailureCode("", f.Message, "meudon") != want {
 			t.Errorf("got %#v, want a failure with the code %q and its frozen words", f, want)
 		}
+	}
+}
+
+// The packages are installed before the stager has seen any input.
+func TestRoomIsAwaitedForPackages(t *testing.T) {
+	s := &Stager{Job: jobtest.New(t)}
+	if err := s.RetryWhileFull(t.Context(), &room.Shortage{Needed: 1}, func() error { return nil }); err != nil {
+		t.Errorf("got %v, want that the preparation is repeated", err)
 	}
 }
