@@ -52,7 +52,7 @@ func (s *Store) Check(dir string, isUrgent bool) error {
 
 	isFresh := c.began.After(asked) || !isUrgent && time.Since(c.began) < restFactor*c.took && glanceAt(dir) == c.glance
 	if !isFresh {
-		err = c.compare(dir, in.Stamp)
+		err = c.compare(dir, &in)
 	}
 	if err == nil && in.Base != "" { // the files of its wheels are its own, but it has links to folders of the base
 		err = s.Check(f.dir(in.Base), isUrgent)
@@ -65,10 +65,10 @@ func (s *Store) Check(dir string, isUrgent bool) error {
 	return errors.Join(ErrChanged, f.save(&in))
 }
 
-// compare returns ErrChanged unless the files have a stamp.
-func (c *check) compare(dir, stamp string) error {
-	found, err := c.survey(dir)
-	if err == nil && found.stamp == stamp {
+// compare returns ErrChanged unless the files have the stamp of their record.
+func (c *check) compare(dir string, in *Installation) error {
+	found, err := c.survey(dir, in.CachesUntil)
+	if err == nil && found.stamp == in.Stamp {
 		return nil
 	}
 	c.began = time.Time{}
@@ -93,10 +93,12 @@ func glanceAt(dir string) (times string) {
 type contents struct {
 	bytes, files int64
 	stamp        string
+	newestCache  int64 // its time
 }
 
-// survey leaves caches out of the stamp. Programs write them if they run as root, whom no mode stops.
-func (c *check) survey(dir string) (found contents, err error) {
+// survey leaves the caches that are newer than a time, in Unix nanoseconds, out of the stamp. Programs write them if they
+// run as root, whom no mode stops.
+func (c *check) survey(dir string, cachesUntil int64) (found contents, err error) {
 	began, h := time.Now(), sha256.New()
 	_, _ = jobfile.Refresh(dir) // the walk reports what is missing
 	c.glance = glanceAt(dir)
@@ -109,8 +111,13 @@ func (c *check) survey(dir string) (found contents, err error) {
 		if found.files++; err != nil || info.IsDir() {
 			return nil
 		}
-		if found.bytes += info.Size(); !isCache {
-			fmt.Fprintf(h, "%s\x00%d %d\x00", path, info.Size(), info.ModTime().UnixNano())
+		found.bytes += info.Size()
+		changed := info.ModTime().UnixNano()
+		if isCache {
+			found.newestCache = max(found.newestCache, changed)
+		}
+		if !isCache || cachesUntil > 0 && changed <= cachesUntil {
+			fmt.Fprintf(h, "%s\x00%d %d\x00", path, info.Size(), changed)
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -38,7 +39,14 @@ func (s *Store) finishConda(ctx context.Context, r *Request, in, record *Install
 
 // measure completes the record of the files in a folder, but does not save it.
 func (s *Store) measure(dir string, record *Installation) error {
-	found, err := s.checkOf(dir).survey(dir)
+	// A base can have compiled modules that are out of date, which root's Python would write again.
+	hasValidCaches := isWheel(record.Name) || record.Base != ""
+	var cachesUntil int64
+	if hasValidCaches {
+		cachesUntil = math.MaxInt64
+	}
+	found, err := s.checkOf(dir).survey(dir, cachesUntil)
+	record.CachesUntil = min(cachesUntil, found.newestCache)
 	record.State = siteapi.Installed
 	record.Bytes, record.Files, record.Stamp = found.bytes, found.files, found.stamp
 	return err

@@ -56,6 +56,8 @@ type Installation struct {
 	Log     string    `json:"log,omitempty"`     // of a failure
 	Policy  string    `json:"policy,omitempty"`  // see Request.policy; a failure holds only for it
 
+	CachesUntil int64 `json:"cachesUntil,omitempty"` // see survey
+
 	IsOfBuild bool `json:"ofBuild,omitempty"` // see Failure
 }
 

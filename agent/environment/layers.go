@@ -142,6 +142,9 @@ func (s *Store) chooseLayers(r *Request, in *Installation) error {
 	bytes, files := Sizes{}.Of(present...)
 	in.Bytes = max(r.Environment.Bytes-bytes, r.bytesToFetch(in))
 	in.Files = max(r.Environment.Files-files, 0)
+	if excess := r.Offer.Excess(bytes+in.Bytes, files+in.Files); excess != "" { // no removal could make room
+		return &Failure{Problem: excess}
+	}
 	return nil
 }
 

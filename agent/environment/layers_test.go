@@ -150,7 +150,7 @@ func TestEachLayerIsInstalledOnce(t *testing.T) {
 
 	// A purge of the disk takes a file of a layer, and a job writes to another one.
 	s.sh("chmod -R u+w " + s.Dir + "/w*; rm " + s.Dir + "/w*/env/share/sky/pole")
-	s.sh("echo 1/0 >>" + first + "/lib/python3.13/site-packages/user.pth")
+	s.sh("truncate -s 20 " + first + module)
 	if err := s.Check(filepath.Dir(second), true); !errors.Is(err, ErrChanged) {
 		t.Errorf("an environment that shares a changed file gives %v, want ErrChanged", err)
 	}
@@ -199,6 +199,12 @@ func TestAuthorsShareNoLayer(t *testing.T) {
 			if err := s.chooseLayers(&r, &in); err != nil || len(in.New) != wantNew {
 				t.Errorf("%s would install %v (%v), want %d layers", author, in.New, err, wantNew)
 			}
+		}
+
+		base.Bytes = r.Offer.MaxBytes + 1
+		r.Author = "ada"
+		if _, isFailure := errors.AsType[*Failure](errors.Join(s.save(&base), s.chooseLayers(&r, new(Installation)))); !isFailure {
+			t.Error("want a Failure for layers that exceed the limit by themselves, and no endless wait for room")
 		}
 
 		whole.State = "installed"

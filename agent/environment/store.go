@@ -304,9 +304,6 @@ func (s *Store) reserve(ctx context.Context, r *Request, in *Installation) error
 		Name: newName(e.ID), ID: e.ID, Code: r.Code, Author: r.Author, State: siteapi.Installing, Began: time.Now(),
 		Policy: r.policy(),
 	}
-	if excess := r.Offer.Excess(max(e.Bytes, packages.Size(e.Packages)), e.Files); excess != "" {
-		return &Failure{Problem: excess}
-	}
 	if err := r.link(r.Attempt, in.Name); err != nil {
 		return err
 	}
@@ -372,12 +369,16 @@ func (s *Store) complete(ctx context.Context, r *Request, in *Installation) erro
 // fail removes the files first, because the disk may be full.
 func (s *Store) fail(r *Request, in *Installation, f *Failure) {
 	removal := r.removeWork(in)
+	added := in.New
 	in.State, in.Bytes, in.Files = siteapi.InstallFailed, 0, 0
 	in.Base, in.Wheels, in.New = "", nil, nil
 	in.Problem, in.Log, f.Until = f.Problem, f.Log, time.Now().Add(failurePause)
 	in.IsOfBuild = f.IsOfBuild
 	s.Logger.Warn(`cannot install packages; "consort-agent packages ls -o json" shows the log`, "code", r.Code,
 		"error", errors.Join(f, removal, r.save(in)))
+	for _, name := range added { // they may be what exceeds a limit
+		_ = r.Remove(name)
+	}
 }
 
 // Refresh reads what Known returns.

@@ -164,10 +164,15 @@ func (l *linker) linkFile(name string, e fs.DirEntry, layer *Layer) error {
 		return nil // no package has a device or a socket
 	case slices.Contains(layer.Programs, name):
 		return copyProgram(to, from, info, layer.ProgramsOf, l.prefix)
-	case os.Link(from, to) != nil: // some file systems have no hard links between folders; other errors come again
-		return copyFile(to, from, info)
+	case os.Link(from, to) == nil:
+		l.shared.Bytes += info.Size()
+		l.shared.Files++
+		return nil
 	}
-	l.shared.Bytes += info.Size()
-	l.shared.Files++
-	return nil
+
+	// Some file systems have no hard links between folders. Other errors come again.
+	if layer == l.base && !strings.HasPrefix(name, "bin/python") {
+		return os.Symlink(from, to)
+	}
+	return copyFile(to, from, info)
 }

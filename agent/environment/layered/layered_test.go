@@ -134,13 +134,19 @@ func TestWithoutHardLinks(t *testing.T) {
 	defer exec.Command("chmod", "-R", "u+w", other).Run()
 
 	wheel := files{"P/a.py": "a"}.layer(t)
-	shared, err := Link(t.Context(), other+"/env", files{"bin/python": ""}.layer(t), []Layer{wheel})
+	shared, err := Link(t.Context(), other+"/env", files{"bin/python": "", "lib/libz.so": ""}.layer(t), []Layer{wheel})
 	before, _ := os.Stat(filepath.Join(wheel.Prefix, expand("P/a.py")))
 	after, statErr := os.Stat(filepath.Join(other, "env", expand("P/a.py")))
 	if err := errors.Join(err, statErr); err != nil {
 		t.Fatal(err)
 	}
-	if !os.SameFile(before, after) && (shared.Files != 0 || !after.ModTime().Equal(before.ModTime()) || after.Mode() != before.Mode()) {
+	if os.SameFile(before, after) {
+		t.Skip("needs a second file system")
+	}
+	if links, _ := exec.Command("find", other, "-type", "l", "-printf", "%P").Output(); string(links) != "env/lib/libz.so" {
+		t.Errorf("the symbolic links are %q, want only the base's library", links)
+	}
+	if shared.Files != 0 || !after.ModTime().Equal(before.ModTime()) || after.Mode() != before.Mode() {
 		t.Errorf("the copy is %v, with %v shared; want the time and mode of %v, and nothing shared", after, shared, before)
 	}
 }
