@@ -63,13 +63,33 @@ func (p *Project) isOnlyPython() bool {
 	})
 }
 
-var plainPythonSpec = lazyregexp.New(`^python((?:(?:[<>=]=?|[!~]=)\d+(?:\.\d+)*(?:\.\*)?,?)*)(?:\.0a0)?$`)
+// leavePinsToPip replaces p.list if conda would be asked for nothing but Python and the versions of pip's own helpers,
+// which every "pip freeze" has. As wheels, these need no other conda packages.
+func (p *Project) leavePinsToPip() {
+	trial := *p
+	trial.list = new(*p.list)
+	trial.list.Conda = nil
+	for _, r := range p.list.Conda {
+		if r.IsFromPip {
+			trial.list.Pip = append(slices.Clip(trial.list.Pip), r)
+		} else {
+			trial.list.Conda = append(trial.list.Conda, r)
+		}
+	}
+	if trial.isOnlyPython() {
+		p.list = trial.list
+	}
+}
+
+// seriesSpec matches the specs that allow or exclude whole series of Python, and has their clauses.
+var seriesSpec = lazyregexp.New(
+	`^python((?:(?:=3\.\d+(?:\.\*)?|[=!]=3\.\d+\.\*|~=3\.\d+|(?:>=|<)\d(?:\.\d+(?:\.0)?)?),?)*)(?:a0)?$`)
 
 // fits reports false for specs that only the solver understands.
 func (s carriedSolution) fits(specs []string) bool {
 	version := pythonAmong(packages.Environment{}, s.choices()).version
 	for _, spec := range specs {
-		m := plainPythonSpec.FindStringSubmatch(strings.ReplaceAll(spec, " ", ""))
+		m := seriesSpec.FindStringSubmatch(strings.ReplaceAll(spec, " ", ""))
 		if spec != "pip" && spec != installerSpec && (m == nil || !fitsPython(version, m[1])) {
 			return false
 		}
@@ -151,8 +171,9 @@ func (p *Project) fetchCarried(ctx context.Context, s carriedSolution) bool {
 		return false
 	}
 	missing := slices.DeleteFunc(slices.Clone(s.Packages), func(pkg carriedPackage) bool { return p.inspected(pkg.SHA256) != nil })
-	if len(missing) > 0 {
-		p.progressf("Downloading %d of %d conda packages.", len(missing), len(s.Packages))
+	isHere := func(pkg carriedPackage) bool { return exists(p.Path(packages.Package{SHA256: pkg.SHA256})) }
+	if absent := slices.DeleteFunc(slices.Clone(missing), isHere); len(absent) > 0 {
+		p.progressf("Downloading %d of %d conda packages.", len(absent), len(s.Packages))
 	}
 
 	const atOnce = 6

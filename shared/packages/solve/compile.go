@@ -113,11 +113,10 @@ func (r *resolution) solveWith(ctx context.Context, pins []pin, options []string
 	return chosen, nil
 }
 
-// prefers is false for the helpers that conda installs along with pip, if the user has asked conda for nothing else. A
+// prefers is false for the helpers that conda installs along with pip, such as setuptools, if the user has asked conda for nothing else. A
 // virtual environment would not have them.
 func (r *resolution) prefers(p provision) bool {
-	isForConda := func(listed wanted.Requirement) bool { return packages.NameIn(listed.Text) != "python" }
-	return p.Name != "packaging" || p.conda == "" || slices.ContainsFunc(r.list.Conda, isForConda)
+	return p.conda == "" || p.Name == "pip" || !r.isOnlyPython()
 }
 
 // preferringConda returns what an installation on top of the conda packages would have.

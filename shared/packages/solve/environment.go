@@ -55,6 +55,7 @@ func (p *Project) wantedPython() string { return cmp.Or(p.Python, p.Allowed) }
 func (p *Project) fill(ctx context.Context, e packages.Environment) (*draft, error) {
 	list := p.list
 	defer func() { p.list = list }() // see loosen
+	p.leavePinsToPip()
 
 	specs, err := pythonSpecs(p.wantedPython())
 	if err != nil {
@@ -149,7 +150,8 @@ func (p *Project) descend(ctx context.Context, e packages.Environment, specs []s
 
 	// Conda's own build of the needed version fits the other conda packages better than a wheel does.
 	again, err := p.chooseConda(ctx, &e, slices.Concat(specs, []string{"python==" + target.version}), d.replaced)
-	if err != nil || !slices.ContainsFunc(d.replaced, func(wanted pin) bool { return !wanted.isBrokenBy(again) }) {
+	isInConda := func(wanted pin) bool { return has(again, wanted.name) && !wanted.isBrokenBy(again) }
+	if err != nil || !slices.ContainsFunc(d.replaced, isInConda) {
 		return d, err
 	}
 	if better, err := p.complete(ctx, e, again); !isFinal(err) {

@@ -57,6 +57,19 @@ func TestWheelsNeedNoCondaSolver(t *testing.T) {
 	if pythons, _ := filepath.Glob(a.cache + "/tools-*/bin/python"); pythons != nil {
 		t.Errorf("got %v, want no Python for choosing wheels", pythons)
 	}
+	a.releaseWheel("packaging", "20", "")
+	want("pip = ['walk', 'packaging==20']", nil, "packaging20 walk1", false)
+
+	// uv's keyring is a Python program.
+	index := os.Getenv("PIP_INDEX_URL")
+	keyring := strings.Split(os.Getenv("PATH"), ":")[0] + "/keyring"
+	a.write(keyring, "#!/usr/bin/python3\nprint('secret')\n")
+	a.run(a.dir, "chmod", "+x", keyring)
+	t.Setenv("PIP_INDEX_URL", strings.Replace(index, ":secret", "", 1))
+	t.Setenv("UV_KEYRING_PROVIDER", "subprocess")
+	want("pip = ['walk']", nil, "walk1", false)
+	t.Setenv("PIP_INDEX_URL", index)
+
 	want("pip = ['walk', 'fit']", new(Update), "fit1 walk1", true)
 
 	// The user prefers another channel.
@@ -71,12 +84,34 @@ func TestWheelsNeedNoCondaSolver(t *testing.T) {
 	want("conda = ['python', 'base>1']\npip = ['walk', 'fit']", nil, "base2 fit1 walk1", true)
 	want("conda = ['python', 'base>1']\npip = ['plot']", nil, "base2 plot1", false)
 
+	// Conda lacks the version of a wheel, and must not avoid the package instead.
+	a.release("suite", "1")
+	a.release("suite", "2", "base")
+	a.releaseWheel("py-base", "3", "")
+	os.Remove(a.dir + "/" + packages.LockFile)
+	want("conda = ['suite']\npip = ['py-base==3']", nil, "base2 py-base3 suite2", true)
+
 	// With the system's Python, which is older, uv would skip the newest version.
 	a.releaseWheel("late", "1", "")
 	a.pack(a.served+"/simple/late/late-2.tar.gz", map[string]string{"late-2/setup.py": setup("late", "2", "")})
 	a.write(a.served+"/simple/late/index.html", `<a href="late-1-py3-none-any.whl">late-1-py3-none-any.whl</a>
 		<a href="late-2.tar.gz" data-requires-python="&gt;=3.13">late-2.tar.gz</a>`)
 	want("pip = ['late']", nil, "late2", true)
+}
+
+// The project states no requires-python, so uv locks it for the Python that it runs with.
+func TestUVLocksForPythonOfJob(t *testing.T) {
+	a := newAuthor(t)
+	a.countSolves() // so that uv finds only the system's Python
+	a.releaseWheel("walk", "1", "Requires-Dist: late\n")
+	a.releaseWheel("late", "1", "")
+	a.releaseWheel("late", "2", "Requires-Python: >=3.12\n")
+	a.write(a.dir+"/uv.toml", "link-mode = 'copy'\nfork-strategy = 'fewest'")
+	a.write(a.dir+"/fit.py", "# /// script\n# dependencies = ['walk']\n# ///\n")
+	p := a.step(".", "fit.py")
+	if a.lockStep(p); versions(p) != "3.13 late==2 walk==1" {
+		t.Errorf("got %s, want the choice of uv with Python 3.13", versions(p))
+	}
 }
 
 func TestCarriedSolutions(t *testing.T) {
@@ -86,6 +121,10 @@ func TestCarriedSolutions(t *testing.T) {
 		"python>=3.14":                 "3.15 3.14",
 		"python>=3.7,<3.12.0a0 python": "3.11 3.10",
 		"python=3.12.0":                "",
+		"python==3.12":                 "",
+		"python<=3.12":                 "",
+		"python>=3.13.99":              "",
+		"python>=3.13.0,<4,!=3.14.*":   "3.15 3.13",
 		"python=3.13=*_cp313t":         "",
 		"python numpy":                 "",
 	} {
@@ -116,7 +155,7 @@ func TestSettingsOfPip(t *testing.T) {
 		"--extra-index-url=https://a", "--extra-index-url=https://b", "--index-url=https://ada:p;w@install",
 		"--find-links=https://c/#d",
 	}
-	for _, saved := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
+	for _, saved := range []string{text, strings.ReplaceAll(text, "\n", "\n\t"), "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
 		a.write(a.dir+"/pip.conf", saved)
 		settings, err := readPipSettings()
 		if got := indexOptions(settings, nil); err != nil || !slices.Equal(got, want) {

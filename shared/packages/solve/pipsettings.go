@@ -9,10 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"gopkg.in/ini.v1"
-
 	"consort/shared/config"
 	"consort/shared/lazyregexp"
+	"consort/shared/packages/wanted"
 	"consort/shared/value"
 )
 
@@ -58,10 +57,38 @@ func pipFiles() []string {
 	return append(ofMachine, ofUser...)
 }
 
-// commentLine may also stand between the lines of a value.
-var commentLine = lazyregexp.New(`(?m)^[ \t]*[#;].*\n`)
+var (
+	iniSection = lazyregexp.New(`^\[(.+)\]`)
+	iniKey     = lazyregexp.New(`^(?:--)?([^=:]+?)\s*[=:]\s*(.*)$`)
+)
 
-// readPipSettings returns pip's variables first, and then the sections [install] and [global] of its files.
+// readPipFile adds the values of a file by section and name. It has the rules of Python's configparser, which the INI
+// libraries of Go lack: a line continues a value only if it is indented further than the key.
+func readPipFile(text string, values map[[2]string]string) error {
+	var key [2]string
+	keyIndent := 0
+	for i, line := range strings.Split(text, "\n") {
+		indent := len(line) - len(strings.TrimLeft(line, " \t"))
+		line = strings.TrimSpace(line)
+		section, entry := iniSection.FindStringSubmatch(line), iniKey.FindStringSubmatch(line)
+		switch {
+		case line == "" || line[0] == '#' || line[0] == ';':
+		case key[1] != "" && indent > keyIndent:
+			values[key] += "\n" + line
+		case section != nil:
+			key = [2]string{section[1], ""}
+		case entry != nil && key[0] != "":
+			key[1] = strings.ReplaceAll(strings.ToLower(entry[1]), "_", "-")
+			keyIndent = indent
+			values[key] = entry[2]
+		default:
+			return fmt.Errorf("line %d is neither a section nor a key in a section", i+1)
+		}
+	}
+	return nil
+}
+
+// readPipSettings returns pip's variables first, and then the sections of its files that hold for "pip install".
 func readPipSettings() (settings []pipSetting, _ error) {
 	inFiles := map[[2]string]string{} // by section and name
 	for _, path := range pipFiles() {
@@ -69,16 +96,8 @@ func readPipSettings() (settings []pipSetting, _ error) {
 		if err != nil {
 			continue // as in pip; most do not exist
 		}
-		options := ini.LoadOptions{AllowPythonMultilineValues: true, IgnoreInlineComment: true, InsensitiveKeys: true}
-		file, err := ini.LoadSources(options, commentLine.ReplaceAllLiteral(text, nil))
-		if err != nil {
-			return nil, fmt.Errorf("%s is not a valid configuration file of pip; check it with: pip config list", path)
-		}
-		for _, section := range file.Sections() {
-			for _, key := range section.Keys() {
-				name := strings.TrimPrefix(strings.ReplaceAll(key.Name(), "_", "-"), "--")
-				inFiles[[2]string{section.Name(), name}] = key.Value()
-			}
+		if err := readPipFile(wanted.Text(text), inFiles); err != nil {
+			return nil, fmt.Errorf("pip's settings in %s: %w", path, err)
 		}
 	}
 
@@ -86,7 +105,7 @@ func readPipSettings() (settings []pipSetting, _ error) {
 		variable := "PIP_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 		settings = append(settings, pipSetting{name, os.Getenv(variable)})
 	}
-	for _, section := range []string{"install", "global"} {
+	for _, section := range []string{"install", "global", "DEFAULT"} {
 		for _, name := range indexSettings {
 			settings = append(settings, pipSetting{name, inFiles[[2]string{section, name}]})
 		}

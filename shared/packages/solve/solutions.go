@@ -52,11 +52,11 @@ func (p *Project) recall(e *packages.Environment, pins []pin, specs []string) []
 			continue
 		}
 
-		isOpen := func(s solved) bool {
+		isUnlocked := func(s solved) bool {
 			return !slices.Contains(pins, pin{s.Name, s.Version, s.Build}) || p.inspected(s.SHA256) == nil
 		}
 		chosen := choicesOf(solution)
-		if !slices.ContainsFunc(solution, isOpen) && keepsAll(chosen, pins) {
+		if !slices.ContainsFunc(solution, isUnlocked) && keepsAll(chosen, pins) {
 			for _, s := range solution {
 				p.setGlibc(s.File, s.Glibc)
 			}

@@ -12,8 +12,8 @@
 //   - uvlock.go, uvexport.go, pylock.go, ownpylock.go: the files that a project has locked
 //   - indexes.go: their order and logins; pipsettings.go: those that pip knows
 //   - sources.go, build.go: packages from a file, folder or URL; image.go: a SIF file
-//   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go, micromamba.go:
-//     the programs
+//   - cache.go: files by their SHA-256; fetch.go: those of a lock that was made elsewhere; tools.go, borrowed.go,
+//     micromamba.go: the programs
 //   - workcopy.go: where builds run; settings.go: what else a lock depends on; installed.go: the active environment
 //   - archive.go: the source archives that sites build; toolchain.go: their compilers and build requirements
 package solve

@@ -50,14 +50,12 @@ type tools struct {
 	minor      int      // of the Python for which they were opened
 	options    []string // that choose the indexes
 
-	// isBorrowed means that python is whichever this machine has. uv needs one even to choose wheels, but it must not build
-	// with it, because a build script can ask for other dependencies in another Python.
-	isBorrowed bool
+	isBorrowed bool // python is one that this machine had; see borrowed.go
 }
 
 const uvSpec = "uv>=0.9"
 
-// openSolver sets p.tools for choosing wheels. It installs no Python unless the machine has none.
+// openSolver sets p.tools for choosing wheels. It borrows a Python, unless openTools has installed one before.
 func (p *Project) openSolver(ctx context.Context, target python) error {
 	if p.tools != nil && p.tools.minor == target.minor {
 		return nil
@@ -70,7 +68,7 @@ func (p *Project) openSolver(ctx context.Context, target python) error {
 	if err != nil {
 		return err
 	}
-	borrowed := p.findPython(ctx, uv)
+	borrowed := p.borrowPython(ctx, uv, target)
 	if borrowed == "" {
 		return p.openTools(ctx, target)
 	}
@@ -79,7 +77,7 @@ func (p *Project) openSolver(ctx context.Context, target python) error {
 
 func toolsName(target python) string { return fmt.Sprintf("tools-3.%d", target.minor) }
 
-// openTools sets p.tools for building wheels, and installs them at their first use.
+// openTools sets p.tools for building wheels too. It installs the target's series of Python at its first use.
 func (p *Project) openTools(ctx context.Context, target python) error {
 	if p.tools != nil && p.tools.minor == target.minor && !p.tools.isBorrowed {
 		return nil
@@ -163,61 +161,6 @@ func (p *Project) findUV(ctx context.Context) (string, error) {
 	}
 	return "", fmt.Errorf("uv was installed into %s, but is missing there", p.Cache)
 }
-
-// findPython returns the path of any Python that uv accepts, or "". The cache remembers it, because the search is slow.
-func (p *Project) findPython(ctx context.Context, uv string) string {
-	note := filepath.Join(p.Cache, "python-for-uv")
-	if known, _ := os.ReadFile(note); exists(string(known)) {
-		return string(known)
-	}
-
-	out, err := p.run(ctx, nil, uv, "python", "find", "--system", "--no-project", "--no-config", "--no-python-downloads")
-	if err != nil {
-		return ""
-	}
-	found := strings.TrimSpace(string(out))
-	_ = writeInCache(note, found) // or it is found again
-	return found
-}
-
-// errNeedsPython means that the answer of uv may depend on the borrowed Python.
-var errNeedsPython = errors.New("uv needs the Python for which it chooses wheels")
-
-// withFittingPython calls try, and if the borrowed Python is not enough, calls it again with the right one.
-func withFittingPython[T any](ctx context.Context, p *Project, try func() (T, error)) (T, error) {
-	result, err := try()
-	if !errors.Is(err, errNeedsPython) {
-		return result, err
-	}
-	if err := p.openTools(ctx, python{minor: p.tools.minor}); err != nil {
-		return result, err
-	}
-	return try()
-}
-
-// forBorrowed has the variables with which uv can ask a Python about itself, but every build fails. uv skips a source
-// archive that this Python is too old for, and only its log says so.
-var forBorrowed = []string{"PYTHONHOME=" + os.DevNull, "RUST_LOG=uv_resolver=warn"}
-
-var resolverWarning = lazyregexp.New(`(?m)^WARN `)
-
-// runUV runs a uv with the Python of p.tools. The error can be errNeedsPython.
-func (p *Project) runUV(ctx context.Context, env []string, program string, args ...string) ([]byte, error) {
-	if p.tools.isBorrowed {
-		env = slices.Concat(env, forBorrowed)
-	}
-	args = slices.Concat(args, []string{"--python", p.tools.python})
-	out, messages, err := p.runWithMessages(ctx, env, program, args...)
-	err = shortenUnreachable(err)
-
-	isAnswer := err == nil || isOfNetwork(err) || strings.Contains(messages, noSolution)
-	if p.tools.isBorrowed && ctx.Err() == nil && (!isAnswer || resolverWarning.MatchString(messages)) {
-		return nil, errNeedsPython
-	}
-	return out, err
-}
-
-const noSolution = "No solution found"
 
 func (p *Project) uv(ctx context.Context, env []string, args ...string) ([]byte, error) {
 	return p.runUV(ctx, env, p.tools.uv, slices.Concat(args, p.tools.options)...)

@@ -132,6 +132,9 @@ func (p *Project) copyForUV(ctx context.Context, root string) error {
 
 // exportUpdated lets uv update the lock file of the copy.
 func (p *Project) exportUpdated(ctx context.Context, root string) ([]pylockEntry, error) {
+	if err := p.checkMayLock(ctx); err != nil {
+		return nil, err
+	}
 	_, lock := p.uvPaths()
 	entries, err := p.export(ctx, root)
 	if err != nil && isOfNetwork(err) && p.tools.options != nil { // only pip's settings may name the user's mirror
@@ -161,6 +164,9 @@ func (p *Project) exportUpdated(ctx context.Context, root string) ([]pylockEntry
 
 // exportUnlocked keeps uv's lock file of a script in the cache, so that the other versions stay after an edit.
 func (p *Project) exportUnlocked(ctx context.Context, root string) ([]pylockEntry, error) {
+	if err := p.checkMayLock(ctx); err != nil {
+		return nil, err
+	}
 	file, lock := p.uvPaths()
 	kept := p.cachedLock(file) + ".uv"
 	if exists(kept) {
