@@ -66,6 +66,7 @@ soak-manual: $(TOOLS)/nfpm
 	$(SOAK) ./cmd/consort -soak $(ARGS)
 soak-packages:
 	$(SOAK) -run TestProjects ./shared/packages/solve -soak $(ARGS)
+	$(SOAK) ./agent/environment -soak $(ARGS)
 	$(SOAK) -run TestCompiledPackages ./cmd/consort/scripttest -soak $(ARGS)
 soak-batch:
 	$(SOAK) -p 1 ./agent/batch/slurm ./agent/batch/oar ./cmd/consort-agent -soak $(ARGS)

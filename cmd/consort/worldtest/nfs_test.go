@@ -340,8 +340,9 @@ func (u nfsUser) bringsPackages() {
 	if err := os.CopyFS(code, os.DirFS("testdata/packages/square")); err != nil {
 		u.Fatal(err)
 	}
-	u.command(0, slices.Concat([]string{"env", "CONSORT_TOKEN=" + operatorToken}, testenv.NeedChannel(u),
-		[]string{u.site.programs.Consort, "definition", "publish", code})...)
+	publish := slices.Concat([]string{"env", "CONSORT_TOKEN=" + operatorToken}, testenv.NeedChannel(u),
+		[]string{u.site.programs.Consort, "definition", "publish", code})
+	u.command(0, publish...)
 	file := filepath.Join(u.site.agentDir(), "policy.toml")
 	writePolicy(u, file, &policy.Policy{
 		Format: policy.Format, Allow: []policy.Rule{{Definition: "square", Versions: []string{policy.AnyVersion}}},
@@ -356,6 +357,19 @@ func (u nfsUser) bringsPackages() {
 	}
 	if programs[0] != programs[1] || !strings.HasPrefix(programs[0], u.site.work) {
 		u.Errorf("two jobs ran %q, want one installation on NFS", programs)
+	}
+
+	// The agent links the layers that the node has installed, and the node must see these links at once.
+	for _, edit := range []string{
+		`s/"1"/"2"/; s/command -v jq/tabulate --help/; $a packages.pip = ["tabulate"]`,
+		`s/"2"/"3"/; s/tabulate --help/& \&\& python -c "import pluggy"/; s/"tabulate"/&, "pluggy"/`,
+	} {
+		u.command(0, "sed", "-i", edit, code+"/definition.toml")
+		u.command(0, publish...)
+		job := strings.TrimSpace(u.consort(0, "job", "submit", "square", "--wait"))
+		if log := u.consort(0, "job", "logs", job); !strings.Contains(log, "Usage: tabulate") {
+			u.Errorf("the job has printed %q, want the help of a wheel's script", log)
+		}
 	}
 	testenv.WaitFor(u, "the environment is removed", func() bool {
 		out, _ := u.site.asAgent(u.site.programs.Agent, "packages", "rm", "--unused", "--config", u.site.agentDir()+"/agent.toml").Output()

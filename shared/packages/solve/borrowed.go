@@ -10,7 +10,7 @@ import (
 	"consort/shared/lazyregexp"
 )
 
-// uv needs a Python even to choose wheels for another one, so it borrows any that this machine has. Where the answer may
+// uv needs a Python even to choose wheels for another one, so it borrows one of this machine. Where the answer may
 // depend on that Python, the question is asked again with one of the right series:
 //
 //   - A build script can ask for other dependencies in another Python. So nothing is built with a borrowed one.
@@ -20,16 +20,29 @@ import (
 // errNeedsPython means that the answer of uv may depend on the borrowed Python.
 var errNeedsPython = errors.New("uv needs the Python for which it chooses wheels")
 
-// borrowPython returns the Python of an empty venv, or "" if the machine has none. It prefers the target's series.
+// prepareBorrowed fails unless Python is an ordinary CPython, because uv takes the implementation and the ABI from it. It
+// then lets the venv start only in isolated mode, in which uv asks a Python about itself, but runs no build.
+const prepareBorrowed = `
+import sys, sysconfig
+if sys.implementation.name != "cpython" or getattr(sys, "abiflags", "") or sysconfig.get_config_var("Py_GIL_DISABLED"):
+    sys.exit(1)
+with open(sysconfig.get_path("purelib") + "/no-builds.pth", "w") as f:
+    f.write("import os, sys; sys.flags.isolated or os._exit(1)")
+`
+
+// borrowPython returns the Python of a venv, or "" if the machine has no ordinary one. It prefers the target's series.
 func (p *Project) borrowPython(ctx context.Context, uv string, target python) string {
 	series := fmt.Sprintf("3.%d", target.minor)
 	name := "borrowed-for-" + series
-	for _, request := range []string{series, "any"} {
+	for _, request := range []string{"cpython@" + series, "cpython"} {
 		if program := p.installedProgram(name, "python"); program != "" {
 			return program
 		}
 		_ = p.installWith(name, func(dir string) error {
 			_, err := p.run(ctx, nil, uv, "venv", "--no-project", "--no-config", "--no-python-downloads", "--python", request, dir)
+			if err == nil {
+				_, err = p.run(ctx, nil, programIn(dir, "python"), "-I", "-c", prepareBorrowed)
+			}
 			return err
 		})
 	}
@@ -73,7 +86,7 @@ func (p *Project) runUV(ctx context.Context, env []string, program string, args 
 	}
 
 	env = slices.Concat(env, []string{"RUST_LOG=uv_resolver=warn"})
-	args = append(args, "--no-build-isolation") // the empty venv has no build backend
+	args = append(args, "--no-build-isolation") // so that builds start the venv, and fail
 	out, messages, err := p.runWithMessages(ctx, env, program, args...)
 	err = shortenUnreachable(err)
 

@@ -1,6 +1,7 @@
 package solve
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"consort/shared/packages"
+	"consort/shared/testenv"
 )
 
 // countSolves returns a function that tells how often micromamba has solved or installed since its last call.
@@ -114,6 +116,29 @@ func TestUVLocksForPythonOfJob(t *testing.T) {
 	}
 }
 
+func TestBorrowedPythonIsOrdinaryAndBuildsNothing(t *testing.T) {
+	testenv.Slow(t)
+	uv := testenv.NeedProjectTools(t) + "/uv"
+	a := &author{T: t, dir: t.TempDir()}
+	t.Setenv("PATH", "/usr/bin:/bin")
+	p := &Project{Dir: a.dir, Cache: t.TempDir()}
+	p.tools = &tools{uv: uv, python: p.borrowPython(t.Context(), uv, python{minor: 13}), isBorrowed: true}
+
+	a.write(a.dir+"/lib/pyproject.toml", "build-system = { requires = [], build-backend = 'own', backend-path = ['.'] }")
+	a.write(a.dir+"/lib/own.py", "open('"+a.dir+"/built', 'w')")
+	a.write(a.dir+"/list.txt", "./lib")
+	_, err := p.uv(t.Context(), nil, "pip", "compile", "--offline", "--no-cache", "list.txt")
+	if !errors.Is(err, errNeedsPython) || exists(a.dir+"/built") || p.tools.python == "" {
+		t.Errorf("a build with %q gives %v, want errNeedsPython before its backend runs", p.tools.python, err)
+	}
+
+	for _, other := range []string{"sys.implementation.name = 'pypy'", "sys.abiflags = 't'"} {
+		if _, err := p.run(t.Context(), nil, p.tools.python, "-I", "-c", "import sys; "+other+prepareBorrowed); err == nil {
+			t.Errorf("a Python with %s is borrowed, want that it is refused", other)
+		}
+	}
+}
+
 func TestCarriedSolutions(t *testing.T) {
 	for specs, want := range map[string]string{
 		"python pip":                   "3.15 3.14 3.13 3.12 3.11 3.10",
@@ -148,12 +173,15 @@ func TestSettingsOfPip(t *testing.T) {
 		t.Setenv(name, "")
 	}
 	t.Setenv("PIP_EXTRA_INDEX_URL", "https://a https://b")
+	t.Setenv("HOME", a.dir)
+	a.write(a.dir+"/wheels/README", "")
 	t.Setenv("PIP_CONFIG_FILE", a.dir+"/pip.conf")
-	const text = "# The mirror\n[global]\nindex-url = https://global\nFind_Links =\n  https://c/#d\n  # https://not this\n  /missing\n" +
+	const text = "# The mirror\n[global]\nindex-url = https://global\nno-index = yes\nextra-index-url = https://no\n" +
+		"Find_Links = ~/wheels\n  https://c/#d\n  # https://not this\n  /missing\n" +
 		"\n[install]\nindex-url: https://ada:p;w@install\nno-index = no\n[freeze]\ntrusted-host = other\n"
 	want := []string{
-		"--extra-index-url=https://a", "--extra-index-url=https://b", "--index-url=https://ada:p;w@install",
-		"--find-links=https://c/#d",
+		"--extra-index-url=https://a", "--extra-index-url=https://b", "--find-links=" + a.dir + "/wheels",
+		"--find-links=https://c/#d", "--index-url=https://ada:p;w@install",
 	}
 	for _, saved := range []string{text, strings.ReplaceAll(text, "\n", "\n\t"), "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
 		a.write(a.dir+"/pip.conf", saved)

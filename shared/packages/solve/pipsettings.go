@@ -88,7 +88,7 @@ func readPipFile(text string, values map[[2]string]string) error {
 	return nil
 }
 
-// readPipSettings returns pip's variables first, and then the sections of its files that hold for "pip install".
+// readPipSettings returns what holds for "pip install". A variable overrides the files.
 func readPipSettings() (settings []pipSetting, _ error) {
 	inFiles := map[[2]string]string{} // by section and name
 	for _, path := range pipFiles() {
@@ -102,13 +102,11 @@ func readPipSettings() (settings []pipSetting, _ error) {
 	}
 
 	for _, name := range indexSettings {
-		variable := "PIP_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		settings = append(settings, pipSetting{name, os.Getenv(variable)})
-	}
-	for _, section := range []string{"install", "global", "DEFAULT"} {
-		for _, name := range indexSettings {
-			settings = append(settings, pipSetting{name, inFiles[[2]string{section, name}]})
+		text := os.Getenv("PIP_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
+		for _, section := range []string{"install", "global", "DEFAULT"} {
+			text = cmp.Or(text, inFiles[[2]string{section, name}])
 		}
+		settings = append(settings, pipSetting{name, text})
 	}
 	return settings, nil
 }
@@ -134,6 +132,7 @@ func indexOptions(settings []pipSetting, ofList []string) (options []string) {
 			}
 		default:
 			for text := range strings.FieldsSeq(setting.text) {
+				text = config.ExpandHome(text)
 				if _, err := os.Stat(text); name != "--find-links" || err == nil || strings.Contains(text, "://") {
 					options = append(options, name+"="+text) // pip skips a missing folder, and uv does not
 				}

@@ -128,8 +128,12 @@ func (p *Project) installedProgram(environment, name string) string {
 	if err != nil {
 		return ""
 	}
+	return programIn(string(prefix), name)
+}
+
+func programIn(prefix, name string) string {
 	for _, dir := range []string{"bin", ".", "Library/bin", "Scripts"} {
-		if path, err := exec.LookPath(filepath.Join(string(prefix), dir, name)); err == nil {
+		if path, err := exec.LookPath(filepath.Join(prefix, dir, name)); err == nil {
 			return path
 		}
 	}
