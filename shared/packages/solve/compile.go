@@ -113,8 +113,8 @@ func (r *resolution) solveWith(ctx context.Context, pins []pin, options []string
 	return chosen, nil
 }
 
-// prefers is false for the helpers that conda installs along with pip, such as setuptools, if the user has asked conda for nothing else. A
-// virtual environment would not have them.
+// prefers is false for the helpers that conda installs along with pip, such as setuptools, if the user has asked conda
+// for nothing else. A virtual environment would not have them.
 func (r *resolution) prefers(p provision) bool {
 	return p.conda == "" || p.Name == "pip" || !r.isOnlyPython()
 }
