@@ -20,7 +20,7 @@ func TestReleasedKeysOfRecord(t *testing.T) {
 	const released = "access adopted argv askedVersions cacheDir caches cutNetwork dataFolders end endedByAgent endings estimated facts " +
 		"failure fence final hasLeftJobs hidden hiddenDir image inputListSize inputTime isBound isolate jobHasUmask leftBehind linked " +
 		"manifest manifestSize maxOutput mayRun moveReason nest noArray noReport onlyNode original " +
-		"ownBatchJob packages part placedBytes placement reads ready " +
+		"ownBatchJob packages packagesBase part placedBytes placement reads ready " +
 		"recall removed restored returnReason rule sandbox scratch seedLine slurm start stayRoom umask unobserved uploadNode"
 
 	var keys []string
