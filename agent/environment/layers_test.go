@@ -164,8 +164,8 @@ func TestEachLayerIsInstalledOnce(t *testing.T) {
 
 // The lock has no uv, as those of earlier releases.
 func TestLayersAreWhatUVInstalls(t *testing.T) {
-	s := newRealSite(t)
 	testenv.Soak(t)
+	s := newRealSite(t)
 	base := s.provide(s.request("ada", condaList), "python")
 	r := s.request("ada", threeWheels)
 	layered := s.provide(r, "core", "tabulate", "user")
