@@ -126,7 +126,7 @@ func (p *Project) chooseConda(ctx context.Context, e *packages.Environment, more
 
 	hasWheels := len(p.list.Pip) > 0
 	if hasWheels {
-		if chosen := p.recall(e, pins, specs); has(chosen, "python") && has(chosen, "pip") { // the first wheel is added
+		if chosen := p.recall(e, pins, specs); includes(chosen, "python") && includes(chosen, "pip") { // the first wheel is added
 			return chosen, nil
 		}
 		specs = append(specs, "python", "pip")

@@ -150,7 +150,7 @@ func (p *Project) descend(ctx context.Context, e packages.Environment, specs []s
 
 	// Conda's own build of the needed version fits the other conda packages better than a wheel does.
 	again, err := p.chooseConda(ctx, &e, slices.Concat(specs, []string{"python==" + target.version}), d.replaced)
-	isInConda := func(wanted pin) bool { return has(again, wanted.name) && !wanted.isBrokenBy(again) }
+	isInConda := func(wanted pin) bool { return includes(again, wanted.name) && !wanted.isBrokenBy(again) }
 	if err != nil || !slices.ContainsFunc(d.replaced, isInConda) {
 		return d, err
 	}

@@ -156,7 +156,7 @@ func TestCarriedSolutions(t *testing.T) {
 		for _, platform := range []string{packages.X86, packages.ARM} {
 			var got []string
 			for _, s := range carriedSolutions() {
-				if s.Platform == platform && s.fits(strings.Fields(specs)) && has(s.choices(), "uv") {
+				if s.Platform == platform && s.fits(strings.Fields(specs)) && includes(s.choices(), "uv") {
 					got = append(got, pythonAmong(packages.Environment{}, s.choices()).version[:4])
 				}
 			}

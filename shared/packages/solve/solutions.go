@@ -87,7 +87,7 @@ func (p *Project) solveKeeping(ctx context.Context, e *packages.Environment, pin
 
 // withUV adds uv to a solution, because sites install wheels faster with it. No other package changes for its sake.
 func (p *Project) withUV(ctx context.Context, e *packages.Environment, specs []string, chosen []choice) ([]choice, error) {
-	if has(chosen, "uv") {
+	if includes(chosen, "uv") {
 		return chosen, nil
 	}
 	var fixed []pin
@@ -97,7 +97,7 @@ func (p *Project) withUV(ctx context.Context, e *packages.Environment, specs []s
 	specs = append(slices.Clone(specs), uvSpec)
 	more, err := keeping(p.condaPins(e.Platform), func(pins []pin) ([]choice, error) {
 		return p.solveConda(ctx, e, slices.Concat(fixed, slices.DeleteFunc(slices.Clone(pins), func(pin pin) bool {
-			return has(chosen, pin.name)
+			return includes(chosen, pin.name)
 		})), specs...)
 	})
 	if isConflict(err) {
@@ -106,6 +106,6 @@ func (p *Project) withUV(ctx context.Context, e *packages.Environment, specs []s
 	return more, err
 }
 
-func has(solution []choice, name string) bool {
+func includes(solution []choice, name string) bool {
 	return slices.ContainsFunc(solution, func(c choice) bool { return c.Name == name })
 }

@@ -7,7 +7,7 @@
 //   - stated.go: whether such a lock has what the project states; buildsettings.go: uv's settings for builds
 //   - environment.go: which Python; resolve.go: which wheels
 //   - editable.go, layout.go, setupfiles.go: packages whose modules come from the job's copy
-//   - solutions.go, carried.go: the answers of conda that the cache and the release have
+//   - solutions.go, carried.go, carrieduv.go: the answers of conda that the cache and the release have
 //   - conda.go, wheels.go, compile.go: the two solvers; inspect.go: what a package contains; network.go: unreachable servers
 //   - uvlock.go, uvexport.go, pylock.go, ownpylock.go: the files that a project has locked
 //   - indexes.go: their order and logins; pipsettings.go: those that pip knows
